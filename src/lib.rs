@@ -45,10 +45,9 @@
 //! |---|---|
 //! | `cli` | the command line of the `veritar` program |
 //! | `backup` | backups of Swarm, UCP / MKE and DTR / MSR, with their TLS client |
-//! | `parity` | PAR2 files: a verification that finds damage reports whether they can repair it |
 //! | `object-store` | [`Archive::at_url`]: archives in S3, Google Cloud Storage and Azure, and on web servers |
 //!
-//! All features are on by default, and `cli` includes `backup` and `parity`. The crate is not in a registry yet. To use
+//! All features are on by default, and none changes a verdict. The crate is not in a registry yet. To use
 //! only the library, write `veritar = { path = "../veritar", default-features = false }`.
 
 #[cfg(feature = "cli")]
@@ -61,8 +60,8 @@ pub use veritar_archive::{MemberAction, Segment, Sink, WalkSummary, tar};
 pub use veritar_core::code::{Code, OnError, Severity};
 #[doc(inline)]
 pub use veritar_core::{
-    Attribute, Depth, Entry, EntryKind, ExpectedEncryption, Finding, KnownSecrets, Limits, Location, Secret,
-    SecretProvider, Timestamp, UnknownLimit, normalized,
+    Attribute, Depth, Entry, EntryKind, ExpectedEncryption, Finding, FindingKind, KnownSecrets, Limits, Location,
+    Secret, SecretProvider, Timestamp, UnknownLimit, normalized,
 };
 #[doc(inline)]
 pub use veritar_envelope::{Format, Integrity, LayerReport, TrustPolicy};

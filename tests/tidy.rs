@@ -159,6 +159,7 @@ const RESTRICTED: &[(&str, &[&str])] = &[
         &[
             "core/code.rs",
             "core/formats.rs",
+            "core/kind.rs",
             "history/",
             "verify/document/",
             "report/",
@@ -374,7 +375,7 @@ fn findings_page_is_up_to_date() {
         };
         let title = code.title;
         write!(page, "\n## {}\n\n- Finding: {title}\n- Severity: {severity}\n", code.id).unwrap();
-        write!(page, "- Why: {}\n- Fix: {}\n", code.why, code.fix).unwrap();
+        write!(page, "- Kind: {}\n- Why: {}\n- Fix: {}\n", code.kind().as_str(), code.why, code.fix).unwrap();
     }
     check_page("findings.md", &page);
 }

@@ -1,23 +1,80 @@
-//! Decides which findings even a quiet audit prints.
+//! Decides which warnings a quiet run prints.
+//!
+//! Every command prints those about damaged or missing data, unless the user has lowered them. An audit adds its own
+//! warnings that are more than advice.
 
-use veritar_core::code::{self, Severity};
-use veritar_core::{Finding, Urgency};
+use std::collections::BTreeSet;
 
-/// Whether a finding is a warning that data may have been lost.
+use veritar_core::code::{self, Code, Severity};
+use veritar_core::{Area, Finding, FindingKind};
+use veritar_history::document::Database;
+use veritar_history::document::DatabaseKind::{PostgresCustom, PostgresDirectory, PostgresSql};
+use veritar_history::suggests_data_loss;
+
+/// Whether a quiet run prints this warning. `lowered` has the errors that the user has turned into warnings.
+#[must_use]
+pub fn is_alarming(finding: &Finding, lowered: &[&Code]) -> bool {
+    let is_about_job = finding.severity == Severity::Warning
+        && Area::of(finding.code).is_about_several_backups()
+        && finding.kind() != FindingKind::Advice;
+    (finding.warns_of_lost_data() || is_about_job) && !lowered.contains(&finding.code)
+}
+
+/// Whether a finding warns that the newest backup has lost data. An audit prints that on every run, while it repeats
+/// other lasting warnings once a week.
 pub(crate) fn warns_of_loss(finding: &Finding) -> bool {
-    finding.severity == Severity::Warning && Urgency::of(finding.code) == Urgency::Loss
+    let is_from_comparison = Area::of(finding.code) == Area::Loss
+        || [&code::AUDIT_CHAIN_GAP, &code::AUDIT_INCOMPRESSIBLE].contains(&finding.code);
+    finding.severity == Severity::Warning && (is_from_comparison || suggests_data_loss(finding.code))
 }
 
-/// Whether this finding about a series is alarming. It only has `audit/shrunk` once the smaller size has become usual.
-pub(crate) fn is_alarming_in_series(finding: &Finding) -> bool {
-    is_alarming(finding) && *finding.code != code::AUDIT_SHRUNK
+/// A series only has `audit/shrunk` once the smaller size has become usual.
+pub(crate) fn is_alarming_in_series(finding: &Finding, lowered: &[&Code]) -> bool {
+    is_alarming_in_audit(finding, lowered) && *finding.code != code::AUDIT_SHRUNK
 }
 
-/// Whether this finding about a cluster is alarming. Some of its parts never state their times.
-pub(crate) fn is_alarming_in_cluster(finding: &Finding) -> bool {
-    is_alarming(finding) && *finding.code != code::AUDIT_TIME_UNKNOWN
+/// Some parts of a cluster never state their times.
+pub(crate) fn is_alarming_in_cluster(finding: &Finding, lowered: &[&Code]) -> bool {
+    is_alarming_in_audit(finding, lowered) && *finding.code != code::AUDIT_TIME_UNKNOWN
 }
 
-fn is_alarming(finding: &Finding) -> bool {
-    finding.severity > Severity::Info && Urgency::of(finding.code) != Urgency::Routine
+/// Users rely on the mail about a loss or a failed run, even if they have lowered its severity.
+fn is_alarming_in_audit(finding: &Finding, lowered: &[&Code]) -> bool {
+    let is_failed_run = [&code::AUDIT_RUN_INCOMPLETE, &code::AUDIT_REHEARSAL_FAILED].contains(&finding.code);
+    is_alarming(finding, if is_failed_run || warns_of_loss(finding) { &[] } else { lowered })
+}
+
+/// The dumps that were verified together. One of them can show that a warning about another is harmless.
+#[derive(Default)]
+pub struct CompanionDumps {
+    has_postgres_data: bool,
+    /// The databases that have a dump with only their definitions. `None` stands for a dump without a name.
+    defined: BTreeSet<Option<String>>,
+}
+
+impl CompanionDumps {
+    /// Adds the `dumps` of a file whose findings have these `codes`.
+    pub fn add(&mut self, dumps: &[Database], codes: impl Iterator<Item = &'static Code>) {
+        let codes: Vec<&Code> = codes.collect();
+        let lacks_rows = codes.contains(&&code::DUMP_NO_ROWS);
+        let has_data = !lacks_rows && !codes.contains(&&code::DUMP_NO_TABLE);
+        for dump in dumps {
+            let is_of_postgres = matches!(dump.kind, PostgresSql | PostgresCustom | PostgresDirectory);
+            self.has_postgres_data |= is_of_postgres && has_data && !dump.is_empty;
+            if lacks_rows && dump.is_dump() {
+                self.defined.insert(dump.name.clone());
+            }
+        }
+    }
+
+    /// Whether a warning about a dump is harmless. `stated_name` comes from the dump, and `file_name` from its file.
+    #[must_use]
+    pub fn explain(&self, code: &Code, stated_name: Option<&str>, file_name: &str) -> bool {
+        if *code == code::DUMP_NO_DEFINITIONS {
+            return self.defined.iter().any(|name| Database::may_be_same(name.as_deref(), stated_name));
+        }
+        // A job that dumps every database of PostgreSQL also dumps the two empty ones that each server has.
+        let is_for_maintenance = matches!(stated_name.unwrap_or(file_name), "postgres" | "template1");
+        *code == code::DUMP_NO_TABLE && is_for_maintenance && self.has_postgres_data
+    }
 }

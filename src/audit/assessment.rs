@@ -5,7 +5,6 @@
 
 use veritar_history::document::{ArchiveRecord, Unverified};
 
-use crate::alarms::is_alarming_in_cluster;
 use crate::cluster::BackupSet;
 use crate::cluster::Cluster;
 use crate::cluster::check_cluster;
@@ -57,7 +56,7 @@ impl Audit {
 
     /// Whether there is a warning that someone should see even if the audit is ready.
     pub fn needs_attention(&self) -> bool {
-        self.series.needs_attention() || self.sets.iter().flat_map(|set| &set.findings).any(is_alarming_in_cluster)
+        self.series.needs_attention() || self.sets.iter().any(|set| set.has_alarm(&self.options))
     }
 
     /// Adds files and directories that could not be read. They might contain any archive, so the verdict can no longer

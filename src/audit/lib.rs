@@ -77,6 +77,7 @@ mod render;
 mod restore;
 mod results;
 
+pub use alarms::{CompanionDumps, is_alarming};
 pub use assessment::{Audit, audit, audit_with};
 pub use cluster::BackupSet;
 pub use details::{Details, ReceiveFile};

@@ -154,11 +154,13 @@ pub(crate) fn findings(losses: &[Loss], newest: &str, series: &str, records: &[A
 fn advice_without_last_copy(loss: &Loss, records: &[ArchiveRecord]) -> Option<String> {
     if let Some(earlier) = &loss.earlier_copy {
         let earlier = escaped(earlier.as_bytes());
-        return Some(format!("That archive is damaged or no longer here. Keep {earlier}, which has an earlier copy."));
+        return Some(format!(
+            "That archive does not pass or is no longer here. Keep {earlier}, which has an earlier copy."
+        ));
     }
     last_archive(loss, records)
         .is_none()
-        .then(|| "That archive is damaged or no longer here, so look for a copy.".to_owned())
+        .then(|| "That archive does not pass or is no longer here, so look for a copy.".to_owned())
 }
 
 /// Returns the last intact archive with the item, if one still exists.

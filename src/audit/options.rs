@@ -3,6 +3,7 @@
 use std::collections::BTreeSet;
 
 use jiff::{SignedDuration, Timestamp};
+use veritar_core::code::Code;
 use veritar_history::{Grouping, ItemChoices};
 use veritar_io::ArchivePath;
 use veritar_steps::UserOptions;
@@ -29,6 +30,8 @@ pub struct AuditOptions {
     pub fail_on_warning: bool,
     /// The user's overrides of severities. They apply only to the audit's own finding codes.
     pub severities: SeverityOverrides,
+    /// The errors that the user has turned into warnings, including those of archives.
+    pub lowered: Vec<&'static Code>,
     /// The clusters to audit, each named by the start of its identifier, or by a node, host or series. An empty list
     /// selects all clusters.
     pub clusters: Vec<String>,
@@ -60,6 +63,7 @@ impl AuditOptions {
             max_rehearsal_age: None,
             fail_on_warning: false,
             severities: SeverityOverrides::default(),
+            lowered: Vec::new(),
             clusters: Vec::new(),
             ignored: Vec::new(),
             series: SeriesOptions::default(),

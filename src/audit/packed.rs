@@ -169,7 +169,7 @@ fn essential_findings(mut findings: Vec<Finding>) -> Vec<Finding> {
         }
         Severity::Warning => {
             warnings += 1;
-            let is_new_code = warning_codes.insert(finding.code.clone());
+            let is_new_code = warning_codes.insert((finding.code.clone(), finding.kind()));
             warnings <= MAX_REPEATED || is_new_code
         }
         Severity::Info => false,

@@ -43,14 +43,14 @@ pub(crate) const MAX_REPEATED: usize = 5;
 
 /// Converts a finding about an archive into a finding of the audit, whose message begins with `subject`.
 pub(crate) fn repeated(finding: &document::Finding, subject: &str) -> Finding {
-    // A newer veritar may have codes that this one does not know.
-    let code = code::find(&finding.code).unwrap_or(&code::AUDIT_PART_DAMAGED);
+    let code = finding.known_code();
     // The rest of this message names the product, which the subject already does.
     let message = match finding.message.split_once("; ") {
-        Some((problem, _)) if *code == code::RULE_NOT_ENCRYPTED => problem,
-        _ => &*finding.message,
+        Some((problem, _)) if *code == code::RULE_NOT_ENCRYPTED => problem.to_owned(),
+        _ => finding.summary(),
     };
-    let mut repeated = Finding::new(code, Location::whole(), format!("{subject}: {message}"));
+    let location = Location { entry: finding.member(), ..Location::whole() };
+    let mut repeated = Finding::new(code, location, format!("{subject}: {message}"));
     repeated.severity = finding.severity;
     repeated.why = Some(finding.why.to_string()).filter(|why| !why.is_empty());
     repeated.fix = Some(finding.help.to_string()).filter(|help| !help.is_empty());

@@ -5,6 +5,7 @@
 
 use jiff::Timestamp;
 use veritar_core::code::{self, Severity};
+use veritar_core::{Location, escaped_short};
 use veritar_history::document::{ArchiveRecord, Finding, Overall};
 use veritar_history::{BackupFile, BackupTime, TimeSource, date_in};
 
@@ -124,4 +125,21 @@ pub(crate) fn without_secret_names(mut record: ArchiveRecord) -> ArchiveRecord {
         profile.essentials.forget_names();
     }
     record
+}
+
+/// Whether an earlier audit or a recorded digest shows that the archive was damaged after it had been written.
+pub(crate) fn has_decayed(record: &ArchiveRecord) -> bool {
+    record.last_intact.is_some() || record.findings.iter().any(|finding| finding.code == code::SOURCE_DIGEST.id)
+}
+
+/// Returns the warning about an older archive that has decayed.
+pub(crate) fn decay_warning(record: &ArchiveRecord, reason: &str) -> veritar_core::Finding {
+    let path = escaped_short(record.source.as_bytes());
+    let message = match record.last_intact {
+        Some(time) => format!("{path} was intact on {}, but is damaged now: {reason}", time.strftime("%F")),
+        None => format!("{path} was damaged after it had been written: {reason}"),
+    };
+    let mut warning = veritar_core::Finding::new(&code::AUDIT_OLDER_DAMAGED, Location::whole(), message);
+    warning.fix = record.problems().next().map(|problem| problem.help.to_string());
+    warning.with_severity(Severity::Warning)
 }

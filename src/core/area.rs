@@ -177,17 +177,6 @@ impl Area {
         }
     }
 
-    /// Whether the findings are about the data that was backed up, so that they also occur in undamaged archives.
-    pub fn is_about_original_data(self) -> bool {
-        match self {
-            Certificate | Entry | Rule | Rules => true,
-            Age | Audit | Bbolt | Checksum | Compressed | Content | Cpio | Digest | Dump | Etcd | Export | Extract
-            | Git | Gzip | Image | Inspect | Json | Key | Limit | Loss | Mangled | Nested | OpenPgp | Postgres
-            | Probe | Raft | Redis | Reference | Registry | Rehearse | Salvage | Source | Sql | Sqlite | Swarm
-            | Tar | Text | Volume | Wrapper | Zip | Unknown => false,
-        }
-    }
-
     /// Whether the findings can come from comparing the members with a list of their checksums.
     pub fn is_about_listed_members(self) -> bool {
         match self {

@@ -2,7 +2,9 @@
 
 pub(crate) use crate::code::Severity;
 use crate::code::{self, Code};
+use crate::kind::{FindingKind, Precedence};
 use crate::location::Location;
+use crate::text::escaped_short;
 
 /// The check of one member keeps this many faults of each code. More would tell the user nothing new about it.
 pub const MAX_FAULTS_PER_CODE: usize = 8;
@@ -14,7 +16,7 @@ const MAX_MESSAGE_BYTES: usize = 4 << 10;
 /// One observation about an archive, such as a wrong checksum.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Finding {
-    /// The kind of the finding. `veritar explain` describes each code.
+    /// The problem that was found. `veritar explain` describes each code.
     pub code: &'static Code,
     /// The severity of this finding. A rule may override the default severity of the code.
     pub severity: Severity,
@@ -56,12 +58,52 @@ impl Finding {
         self.fix.as_deref().unwrap_or(self.code.fix)
     }
 
+    /// Returns what the finding means for the data.
+    #[must_use]
+    pub fn kind(&self) -> FindingKind {
+        FindingKind::of(self.code, self.severity, self.location.entry.as_deref())
+    }
+
+    /// Returns the key by which findings are sorted for people.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn precedence(&self) -> Precedence {
+        Precedence::new(self.code, self.severity, self.kind())
+    }
+
+    /// Whether this is a warning about damaged or missing data.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn warns_of_lost_data(&self) -> bool {
+        self.severity == Severity::Warning && self.kind().is_about_lost_data()
+    }
+
+    /// Returns the message together with the member, for places that have only one line. Outputs must escape it.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn summary(&self) -> String {
+        with_member(&self.message, self.location.entry.as_deref())
+    }
+
     /// The same finding with another severity.
     #[must_use]
     pub fn with_severity(mut self, severity: Severity) -> Self {
         self.severity = severity;
         self
     }
+}
+
+/// Puts the path of `member` before `message`, unless the message already names it.
+#[must_use]
+pub fn with_member(message: &str, member: Option<&[u8]>) -> String {
+    let Some(path) = member.map(escaped_short).filter(|path| !path.is_empty()) else { return message.to_owned() };
+    let separators = [' ', ',', ':', ';'];
+    let is_named = if path.contains(separators) {
+        message.contains(&path)
+    } else {
+        message.split(separators).any(|word| word == path)
+    };
+    if is_named { message.to_owned() } else { format!("{path}: {message}") }
 }
 
 /// Sorts findings by layer, outermost first, and then by offset. Within a layer, the findings of rules come last.

@@ -6,7 +6,7 @@
 //!
 //! - A [`Finding`] is one observation about an archive, such as a wrong checksum. It has a [`Location`] and a
 //!   [`Code`](code::Code). The module [`code`] lists every code with its severity, its reason and its remedy. The
-//!   [`Area`] of a code says how its findings are treated.
+//!   [`FindingKind`] says what a finding means for the data, and the [`Area`] says which check it comes from.
 //! - [`Container`], [`LayerFormat`] and [`Protection`] say how an archive is packed, compressed and encrypted.
 //! - An [`Entry`] describes a member of an archive, independent of the archive's format.
 //! - [`Limits`] bounds every length, count, depth and ratio that an archive can demand.
@@ -46,6 +46,7 @@ mod tables;
 mod hash_index;
 mod header_fields;
 mod integer;
+mod kind;
 mod limits;
 mod location;
 mod names;
@@ -53,33 +54,32 @@ mod padding;
 mod path;
 mod secret;
 mod text;
-mod urgency;
 
 pub use area::Area;
 pub use budget::{Budget, DecoderMeter};
 pub use checksum::{ChecksumAlgorithm, ChecksumLine, ChecksumLines, ListedFile, unix_name};
 pub use condition::Condition;
 pub use entry::{Attribute, Entry, EntryKind, OtherTimes, Timestamp, UNKNOWN_SIZE, known_size, normalized};
-pub use finding::{CappedFindings, Finding, MAX_FAULTS_PER_CODE, sort_by_location};
+pub use finding::{CappedFindings, Finding, MAX_FAULTS_PER_CODE, sort_by_location, with_member};
 pub use formats::{Container, LayerFormat, Protection};
 pub use hash_index::{HashIndex, KeyHash};
 pub use header_fields::{HeaderFields, Region, ToHeaderFields};
 pub use integer::{be_u16, be_u32, bytes_at, le_u16, le_u32, le_u64, to_u64, to_usize};
+pub use kind::{ArchiveCondition, FindingKind, Precedence};
 pub use limits::{Limits, UnknownLimit};
 pub use location::{Depth, Location, MAX_PATH_BYTES, clipped_path};
 pub use names::{
     DirectoryRole, SuffixReader, SuffixRole, directory_role, has_day_date, has_month_date, is_date_number,
     is_english_month, is_english_weekday, is_year, last_suffix_role, month_names, name_words, split_known_suffix,
-    suffix_role, weekday_names, without_suffixes, year_start,
+    suffix_role, weekday_names, without_download_suffix, without_suffixes, year_start,
 };
 pub use padding::{MAX_RECORD_BYTES, is_record_padding, is_usual_record_padding};
 pub use path::{base_name, base_name_str, parent_path, parent_path_str, split_path};
 pub use secret::{ExpectedEncryption, KnownSecrets, Secret, SecretKind, SecretProvider, UsedSecret, before_secret};
 pub use tables::{TableSize, TableSizes};
 pub use text::{
-    Charset, CharsetGuesser, ContentDecoder, DURATION_HELP, TextDecoder, TextReader, bytes_from_hex, composed,
-    composed_text, counted, counted_as, decode_text, decode_utf8, escaped, escaped_message, escaped_path,
+    Charset, CharsetGuesser, ContentDecoder, DURATION_HELP, MAX_MESSAGE_LINES, TextDecoder, TextReader, bytes_from_hex,
+    composed, composed_text, counted, counted_as, decode_text, decode_utf8, escaped, escaped_message, escaped_path,
     escaped_short, from_hex, hex, hex_digits, human_bytes, human_duration, is_plain, parse_duration, percent_encoded,
     read_escape, shell_quoted, unescaped,
 };
-pub use urgency::Urgency;

@@ -25,6 +25,9 @@ pub struct Database {
     /// Whether the dump or database is known to have no tables, or no rows in any table.
     #[serde(default, rename = "empty", skip_serializing_if = "std::ops::Not::not")]
     pub is_empty: bool,
+    /// Whether the dump has rows, but creates no table.
+    #[serde(skip)]
+    pub lacks_definitions: bool,
     /// Present for the snapshot of one member of an etcd cluster.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub replica: Option<Box<Replica>>,
@@ -49,6 +52,18 @@ impl Database {
     pub fn has_accounts(&self) -> bool {
         let is_system_database = self.kind == DatabaseKind::Mysql && self.name.as_deref() == Some("mysql");
         self.kind == DatabaseKind::PostgresServer || is_system_database
+    }
+
+    /// Whether this is a dump of tables, and not the file of a database.
+    #[must_use]
+    pub fn is_dump(&self) -> bool {
+        !matches!(self.kind, DatabaseKind::Sqlite | DatabaseKind::EtcdSnapshot | DatabaseKind::RedisSnapshot)
+    }
+
+    /// Whether two dumps with these names can be of the same database.
+    #[must_use]
+    pub fn may_be_same(one: Option<&str>, other: Option<&str>) -> bool {
+        one.zip(other).is_none_or(|(one, other)| one == other)
     }
 
     /// A report lists at most this many members of each kind that have data, and as many empty ones.

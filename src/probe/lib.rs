@@ -84,7 +84,8 @@ mod text;
 pub use by_content::{EMPTY_FACT, damage_probe, database_log_probe, finds_all_damage, is_image_part, means_no_data};
 pub use catalog::{PROBES, find_probe};
 pub use checksums::{
-    ArchiveFiles, BackupPart, ChecksumComparison, ChecksumReport, EarlyFile, IncidentalLists, member_probe,
+    ArchiveFiles, BackupPart, ChecksumComparison, ChecksumReport, EarlyFile, IncidentalLists, is_named_like_list,
+    member_probe,
 };
 pub use content_buffer::ContentBuffer;
 pub use content_results::{CheckedContent, ContentResults, FaultyMember};
@@ -98,6 +99,7 @@ pub use raft::{
     check_nodes, unlock_key_file,
 };
 pub use reference_graph::{BrokenReference, ReferenceGraph};
+pub use restored::NO_DEFINITIONS;
 pub use result::{ContentFault, ExpectedDigest, ProbeResult, SqlTraits};
 pub use runner::{ProbeRunner, ProbeSpec};
 pub use secrets::SecretScanner;

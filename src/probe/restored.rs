@@ -62,9 +62,10 @@ impl DumpObjects {
             (1.., false) => {
                 result.add_fault(&code::DUMP_NO_ROWS, None, no_rows(self.tables));
             }
+            // An extension such as PostGIS creates its own tables.
+            (0, true) if !self.has_extension => result.lacks_definitions = true,
             _ => {}
         }
-
         if !self.has_extension
             && let Some(schema) = &self.missing_schema
         {
@@ -79,3 +80,6 @@ impl DumpObjects {
 pub(crate) fn no_rows(tables: u64) -> String {
     format!("the dump creates {}, but contains no rows", counted(tables, "table"))
 }
+
+/// The message about a dump that has only data.
+pub const NO_DEFINITIONS: &str = "the dump has rows, but creates none of their tables";

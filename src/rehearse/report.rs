@@ -187,7 +187,9 @@ fn write_rehearsal(out: &mut dyn TextWriter, rehearsal: &Rehearsal) -> io::Resul
 /// Lists the errors and warnings. Each piece of advice is shown once, because one cause can lead to many errors.
 fn write_findings(out: &mut dyn TextWriter, findings: &[Finding]) -> io::Result<()> {
     let mut shown_fixes = BTreeSet::new();
-    for finding in findings.iter().filter(|finding| finding.severity > Severity::Info) {
+    let mut problems: Vec<&Finding> = findings.iter().filter(|finding| finding.severity > Severity::Info).collect();
+    problems.sort_by_key(|finding| finding.precedence());
+    for finding in problems {
         writeln!(out, "  {}: {}: {}", finding.severity.as_str(), finding.code.id, message_with_member(finding))?;
         if shown_fixes.insert(finding.fix()) {
             out.prose("    ", &escaped_message(finding.fix()))?;

@@ -2,6 +2,7 @@
 
 use std::io::{self, Write};
 
+use veritar_core::ArchiveCondition;
 use veritar_verify::{ComparedMember, ContentSummary, Difference, DifferenceCounts, Differences, Owner, Property};
 
 use crate::listing::{permissions, rfc3339};
@@ -17,8 +18,10 @@ pub struct ComparedSides<'a> {
     pub new: &'a str,
     /// The results of the comparison.
     pub compared: Compared<'a>,
-    /// Whether an archive is damaged or incomplete, so that there may be more differences.
-    pub is_damaged: bool,
+    /// Whether an archive did not pass, so that the sides cannot count as the same.
+    pub has_errors: bool,
+    /// The worst condition of the archives.
+    pub condition: ArchiveCondition,
 }
 
 /// The level at which two sides were compared, with the results.
@@ -57,7 +60,7 @@ impl ComparedSides<'_> {
     pub fn result(&self) -> DiffResult {
         if !self.compared.is_same() {
             DiffResult::Different
-        } else if self.compared.is_conclusive() && !self.is_damaged {
+        } else if self.compared.is_conclusive() && !self.has_errors {
             DiffResult::Same
         } else {
             DiffResult::Undecided
@@ -102,8 +105,8 @@ pub fn write_diff(out: &mut dyn TextWriter, sides: &ComparedSides<'_>) -> io::Re
         Compared::Members(differences) => write_member_counts(&mut summary, differences.counts(), result)?,
         Compared::Content(old, new) => write_content_comparison(&mut summary, old, new)?,
     }
-    if sides.is_damaged {
-        write!(summary, "; an archive is damaged, so there may be more differences")?;
+    if sides.condition != ArchiveCondition::Intact {
+        write!(summary, "; an archive {}, so there may be more differences", sides.condition.predicate())?;
     }
     out.prose(&format!("{}: ", result.as_str()), &String::from_utf8_lossy(&summary))
 }

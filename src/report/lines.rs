@@ -5,7 +5,7 @@
 
 use std::io::{self, BufRead};
 
-use veritar_core::code::{self, Severity};
+use veritar_core::code::Severity;
 use veritar_core::{Finding, counted};
 use veritar_history::document::Overall;
 use veritar_verify::Verification;
@@ -13,10 +13,10 @@ use veritar_verify::Verification;
 use crate::archive_report::ArchiveReport;
 use crate::prose::TextWriter;
 use crate::summary::Summary;
-use crate::terminal::{is_short, unknown_result, write_pass_line, write_problems};
+use crate::terminal::{is_about_repair, is_short, unknown_result, write_pass_line, write_problems};
 use crate::text::{
-    self, count_problems, deciding_finding, lacks_only_rules, location, subject, verdict_reason, write_finding_at,
-    write_report,
+    self, count_problems, deciding_finding, doubting_warning, lacks_only_rules, location, subject, verdict_reason,
+    write_finding_at, write_report,
 };
 
 /// The most findings that are explained for one archive, in addition to the one that decided the verdict.
@@ -54,6 +54,12 @@ pub fn write_archive_lines(out: &mut dyn TextWriter, report: &ArchiveReport, ver
     let Some(deciding) = deciding_finding(outcome) else { return Ok(()) };
     write_finding_at(out, deciding, &location(deciding, outcome))?;
     write_equally_severe_findings(out, outcome, deciding)?;
+    // Before the user accepts an inconclusive archive, they must see any warning that suggests damage.
+    if report.verdict() == Overall::Inconclusive
+        && let Some(warning) = doubting_warning(outcome).filter(|warning| !is_about_repair(warning))
+    {
+        write_finding_at(out, warning, &location(warning, outcome))?;
+    }
     write_repair_advice(out, outcome, deciding)
 }
 
@@ -64,7 +70,9 @@ fn write_equally_severe_findings(
     deciding: &Finding,
 ) -> io::Result<()> {
     let is_other = |finding: &&Finding| finding.severity == deciding.severity && !std::ptr::eq(*finding, deciding);
-    let mut others = outcome.findings.iter().filter(is_other);
+    let mut others: Vec<&Finding> = outcome.findings.iter().filter(is_other).collect();
+    others.sort_by_cached_key(|finding| finding.precedence());
+    let mut others = others.into_iter();
     for finding in others.by_ref().take(MAX_FINDINGS) {
         write_finding_at(out, finding, &location(finding, outcome))?;
     }
@@ -80,8 +88,7 @@ fn write_equally_severe_findings(
 /// compact report leaves out all other findings that are less severe than the `deciding` one.
 fn write_repair_advice(out: &mut dyn TextWriter, outcome: &Verification, deciding: &Finding) -> io::Result<()> {
     for finding in &outcome.findings {
-        let is_about_repair = [&code::SOURCE_REPAIRABLE, &code::SOURCE_NOT_REPAIRABLE].contains(&finding.code);
-        if is_about_repair && finding.severity < deciding.severity {
+        if is_about_repair(finding) && finding.severity < deciding.severity {
             write_finding_at(out, finding, &location(finding, outcome))?;
         }
     }
@@ -96,7 +103,7 @@ fn write_repair_advice(out: &mut dyn TextWriter, outcome: &Verification, decidin
 pub fn write_summary_line(out: &mut dyn TextWriter, summary: &Summary) -> io::Result<()> {
     if !summary.warnings.is_empty() {
         let is_terminal = out.width().is_some();
-        let warnings = summary.warnings.iter().map(|((title, code), archives)| match is_terminal {
+        let warnings = summary.warnings.iter().map(|((_, title, code), archives)| match is_terminal {
             true => format!("{title} ({archives}) [{code}]"),
             false => format!("{title} ({archives})"),
         });

@@ -6,7 +6,6 @@ use std::io;
 use std::path::{Component, Path};
 
 use jiff::Timestamp;
-use veritar_core::code::Severity;
 use veritar_core::{escaped, escaped_message, escaped_short};
 use veritar_history::document::{ArchiveRecord, Finding};
 use veritar_io::ObjectUrl;
@@ -31,9 +30,6 @@ pub type ReportedArchives<'a> = &'a mut dyn Iterator<Item = io::Result<ArchiveRe
 
 /// The parts of an archive record that the formats for pipelines print.
 pub(crate) trait PrintableRecord {
-    /// Returns the errors of the archive, followed by its warnings.
-    fn problems(&self) -> impl Iterator<Item = &Finding>;
-
     /// Returns the code and message of the first problem, or of the read error. Returns `None` if there is neither.
     fn reason(&self) -> Option<(&str, String)>;
 
@@ -42,15 +38,10 @@ pub(crate) trait PrintableRecord {
 }
 
 impl PrintableRecord for ArchiveRecord {
-    fn problems(&self) -> impl Iterator<Item = &Finding> {
-        let with_severity = |severity| self.findings.iter().filter(move |finding| finding.severity == severity);
-        with_severity(Severity::Error).chain(with_severity(Severity::Warning))
-    }
-
     fn reason(&self) -> Option<(&str, String)> {
         match &self.error {
             Some(error) => Some(("unreadable", escaped_message(error))),
-            None => self.problems().next().map(|finding| (&*finding.code, finding.message())),
+            None => self.problems().next().map(|finding| (&*finding.code, escaped_message(&finding.summary()))),
         }
     }
 
@@ -68,7 +59,7 @@ pub(crate) trait PrintableFinding {
     fn fix(&self) -> String;
 
     /// The path of the member, escaped.
-    fn member(&self) -> Option<String>;
+    fn escaped_member(&self) -> Option<String>;
 
     /// The finding as lines of text.
     fn explained(&self) -> String;
@@ -83,14 +74,14 @@ impl PrintableFinding for Finding {
         escaped_message(&self.help)
     }
 
-    fn member(&self) -> Option<String> {
+    fn escaped_member(&self) -> Option<String> {
         let path = self.entry.clone()?.into_bytes().unwrap_or_default();
         Some(escaped_short(&path))
     }
 
     fn explained(&self) -> String {
         let Self { code, severity, .. } = self;
-        let member = self.member().map(|member| format!("\n  at   member {member}")).unwrap_or_default();
+        let member = self.escaped_member().map(|member| format!("\n  at   member {member}")).unwrap_or_default();
         let why = escaped_message(&self.why);
         format!("{severity}[{code}] {}{member}\n  why  {why}\n  fix  {}", self.message(), self.fix())
     }

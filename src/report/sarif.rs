@@ -11,7 +11,7 @@ use veritar_history::document::{ArchiveRecord, TOOL_NAME};
 use veritar_io::ObjectUrl;
 
 use crate::json::write_json;
-use crate::pipeline::{PrintableFinding as _, PrintableRecord as _, ReportedArchives, VerificationRun};
+use crate::pipeline::{PrintableFinding as _, ReportedArchives, VerificationRun};
 
 const SCHEMA: &str = "https://json.schemastore.org/sarif-2.1.0.json";
 
@@ -172,7 +172,7 @@ fn archive_results(archive: &ArchiveRecord, run: &VerificationRun<'_>) -> Vec<Va
         results.push(result(UNREADABLE, Severity::Error, escaped_message(error), None));
     }
     for finding in archive.problems() {
-        results.push(result(&finding.code, finding.severity, finding.message(), finding.member()));
+        results.push(result(&finding.code, finding.severity, finding.message(), finding.escaped_member()));
     }
     results
 }

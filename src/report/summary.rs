@@ -2,6 +2,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use veritar_core::FindingKind;
 use veritar_core::code::Severity;
 use veritar_history::document::Overall;
 
@@ -22,8 +23,8 @@ pub struct Summary {
     pub unknown: usize,
     /// The number of verdicts that are about a directory without archives.
     pub empty_directories: usize,
-    /// Maps the title and code of each kind of warning to the number of archives that have it.
-    pub warnings: BTreeMap<(&'static str, &'static str), usize>,
+    /// Maps the kind, title and code of each warning to the number of archives that have it.
+    pub warnings: BTreeMap<(FindingKind, &'static str, &'static str), usize>,
 }
 
 #[derive(Debug, Clone, Default)]
@@ -60,7 +61,8 @@ impl Summary {
             self.unknown += 1;
         }
         let warnings = outcome.findings.iter().filter(|finding| finding.severity == Severity::Warning);
-        let kinds: BTreeSet<_> = warnings.map(|finding| (finding.code.title, finding.code.id)).collect();
+        let kinds: BTreeSet<_> =
+            warnings.map(|finding| (finding.code.kind(), finding.code.title, finding.code.id)).collect();
         for kind in kinds {
             *self.warnings.entry(kind).or_default() += 1;
         }

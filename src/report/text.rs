@@ -11,10 +11,10 @@ use std::io;
 use anstyle::{AnsiColor, Style};
 use veritar_core::code::{self, Code, OnError, Severity};
 use veritar_core::{
-    Area, Container, Finding, counted, counted_as, escaped, escaped_message, escaped_short, human_bytes, to_u64,
+    Area, Container, Finding, FindingKind, counted, counted_as, escaped, escaped_message, escaped_short, human_bytes,
+    to_u64,
 };
 use veritar_history::document::Overall;
-use veritar_history::suggests_data_loss;
 use veritar_rule::{ARCHIVE_ONLY, CoverageStatus};
 use veritar_verify::{Outcome, Verdict, Verification};
 
@@ -127,10 +127,7 @@ fn write_all_findings(out: &mut dyn TextWriter, outcome: &Verification, verbose:
     if out.width().is_some() && lacks_only_rules(outcome) {
         findings.retain(|finding| *finding.code != code::RULES_NONE);
     }
-    // Definite errors come before inconclusive ones. For example, a passphrase would not help with a truncated archive.
-    let is_undecided =
-        |finding: &Finding| finding.severity == Severity::Error && finding.code.on_error == OnError::Inconclusive;
-    findings.sort_by_key(|finding| (std::cmp::Reverse(finding.severity), is_undecided(finding)));
+    findings.sort_by_cached_key(|finding| finding.precedence());
 
     let is_shown =
         |finding: &Finding| verbose || finding.severity > Severity::Info || RESTORE_ADVICE.contains(&finding.code);
@@ -171,8 +168,11 @@ pub(crate) fn count_problems(outcome: &Outcome) -> String {
     let warning_count = count(Severity::Warning);
 
     if lacks_only_rules(outcome) {
-        let warnings =
-            if warning_count > 0 { format!(" ({})", counted(warning_count, "warning")) } else { String::new() };
+        let warnings = match doubt(outcome) {
+            Some(doubt) => format!(", but {doubt}"),
+            None if warning_count > 0 => format!(" ({})", counted(warning_count, "warning")),
+            None => String::new(),
+        };
         let content = checked_content(outcome).map(|checked| format!("; {checked}")).unwrap_or_default();
         return format!(
             "archive is intact{warnings}{content}; no rules match it, so veritar cannot tell whether files are missing \
@@ -201,15 +201,21 @@ pub(crate) fn lacks_only_rules(outcome: &Outcome) -> bool {
     // Codes whose severity the user cannot lower (`is_fixed`) report damaged or unread data. A warning with such a code
     // is therefore a real problem.
     let is_harmless_warning = |finding: &Finding| {
-        finding.severity == Severity::Warning && !finding.code.is_fixed() && !suggests_data_loss(finding.code)
+        finding.severity == Severity::Warning && !finding.code.is_fixed() && finding.kind() != FindingKind::Damaged
     };
     has_no_rules && problems.all(|finding| *finding.code == code::RULES_NONE || is_harmless_warning(finding))
 }
 
+/// Returns the most serious warning about damaged or missing data.
+pub(crate) fn doubting_warning(outcome: &Outcome) -> Option<&Finding> {
+    outcome.findings.iter().filter(|finding| finding.warns_of_lost_data()).min_by_key(|finding| finding.precedence())
+}
+
 /// Returns what a report says instead of "intact" if a warning casts doubt on that.
 pub(crate) fn doubt(outcome: &Outcome) -> Option<String> {
-    let is_doubt = |finding: &&Finding| finding.severity == Severity::Warning && suggests_data_loss(finding.code);
-    outcome.findings.iter().find(is_doubt).map(|finding| format!("possibly damaged ({})", finding.code.id))
+    let warning = doubting_warning(outcome)?;
+    let member = warning.location.entry.as_deref().map(|path| format!(" in {}", escaped_short(path)));
+    Some(format!("possibly {} ({}){}", warning.kind().as_str(), warning.code.id, member.unwrap_or_default()))
 }
 
 /// Whether no rules match the archive, and its receipt makes up for that.
@@ -226,16 +232,13 @@ pub(crate) fn deciding_finding(outcome: &Outcome) -> Option<&Finding> {
     if outcome.verdict == Verdict::Pass {
         return None;
     }
-    // At equal severity, a failure outranks an inconclusive finding, and damage outranks a violated rule. The list is
-    // reversed because `max_by_key` returns the last of several equal items, and the first one is wanted.
-    let rank = |finding: &Finding| (finding.severity, finding.code.on_error == OnError::Fail, finding.rule.is_none());
-    outcome.findings.iter().rev().max_by_key(|finding| rank(finding))
+    outcome.findings.iter().min_by_key(|finding| (finding.precedence(), finding.rule.is_some()))
 }
 
 /// The most severe finding, or what was checked if the archive passes.
 pub(crate) fn verdict_reason(outcome: &Verification) -> String {
     if let Some(finding) = deciding_finding(outcome) {
-        return format!("{}: {}", finding.code.id, escaped_message(&finding.message));
+        return format!("{}: {}", finding.code.id, escaped_message(&finding.summary()));
     }
     let rule_sets: Vec<&str> = outcome.rules.iter().map(|applied| applied.id.as_str()).collect();
     let rules = match rule_sets.as_slice() {
@@ -249,6 +252,7 @@ pub(crate) fn verdict_reason(outcome: &Verification) -> String {
             Some(checked) => format!("archive intact; {checked}"),
             None => "archive intact, completeness not checked".to_owned(),
         },
+        _ if let Some(doubt) = doubt(outcome) => format!("{doubt}, but passes {}", rule_sets.join(", ")),
         _ => format!("passes {}", rule_sets.join(", ")),
     };
     let not_unpacked = outcome.findings.iter().find(|finding| *finding.code == code::IMAGE_NOT_UNPACKED);
@@ -562,6 +566,7 @@ pub fn write_code(out: &mut dyn TextWriter, code: &Code) -> io::Result<()> {
     } else {
         out.prose("severity  ", &format!("{severity}; if set to error, {effect}"))?;
     }
+    out.prose("kind      ", code.kind().as_str())?;
     out.prose("why       ", code.why)?;
     out.prose("fix       ", code.fix)?;
     if code.severity == Severity::Warning || (code.severity == Severity::Error && !code.is_fixed()) {

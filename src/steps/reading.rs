@@ -92,8 +92,8 @@ pub fn accepted_findings(archive: &ArchiveRecord) -> impl Iterator<Item = &'stat
     let has = |code: &&Code| archive.findings.iter().any(|finding| finding.code == code.id);
     let irregular_end = [&code::RULE_TAR_POLICY, &code::TAR_END_MISSING, &code::TAR_TRAILING, &code::CPIO_TRAILING];
     let archive_form = irregular_end.iter().any(has).then_some(&code::RULE_TAR_POLICY);
-    let salvage_mark = Some(&code::SALVAGE_UNPROVED).filter(has);
-    archive_form.into_iter().chain(salvage_mark).filter(|_| archive.verdict == Overall::Pass)
+    let lowered = [&code::SALVAGE_UNPROVED, &code::CHECKSUM_MISMATCH].into_iter().filter(has);
+    archive_form.into_iter().chain(lowered).filter(|_| archive.verdict == Overall::Pass)
 }
 
 /// Returns whether the archive is in an object store or on a web server.

@@ -212,7 +212,8 @@ impl Archive {
     #[doc(hidden)]
     #[must_use]
     pub fn listed_in(self, target: Option<Arc<dyn ListTarget>>) -> Self {
-        Self { list_target: target, ..self }
+        let first_digest = target.as_ref().and_then(|target| target.digest_before_decay());
+        Self { list_target: target, ..self.compared_with(first_digest) }
     }
 
     /// Reads the directory `name`, which `reader` provides as a tar. Reports describe only the files, and not the tar.
@@ -375,7 +376,6 @@ impl Archive {
     }
 
     /// Returns all bytes of the archive. They are memory-mapped from the archive file or from a temporary copy.
-    #[cfg(feature = "parity")]
     pub(crate) fn read_whole(self) -> Result<bytes::Bytes, Error> {
         let archive = self.name.clone();
         let (mut source, _) = self.open()?;

@@ -10,7 +10,8 @@ use std::sync::Arc;
 
 use veritar_core::code::{self, Severity};
 use veritar_core::{CappedFindings, Finding, Location, escaped_short, shell_quoted, sort_by_location};
-use veritar_envelope::{Format, Integrity};
+use veritar_envelope::Format;
+use veritar_history::document::is_generic_rule_set;
 use veritar_history::{ChainLink, Facts};
 use veritar_io::ArchivePath;
 use veritar_rule::{ARCHIVE_ONLY, Evaluation, RuleSelection, RuleSet};
@@ -114,6 +115,13 @@ impl ReadArchive {
         let is_harmless =
             |id: &&str| code::find(id).and_then(|code| options.severities.get(code)) == Some(Severity::Info);
         let harmless = losses.codes().filter(is_harmless).map(str::to_owned).collect();
+        // A part of a backup may leave the rest of a database to another part, and a product has its own rules.
+        let is_whole_backup = is_complete && structure.link != ChainLink::Incremental && !self.is_for_extraction;
+        if is_whole_backup && applied.iter().all(|set| is_generic_rule_set(set.id()) || !is_built_in_product(set.id()))
+        {
+            let (files, depth) = (verified.inventory.files, self.read_outcome.depth);
+            verified.purposes.hollow.report(&verified.databases, files, depth, &mut ungraded);
+        }
         let findings = final_findings(ungraded, &grading, &mut relaxed_checks, options);
 
         // List the settings that made the checks weaker.
@@ -196,7 +204,7 @@ impl ReadArchive {
         // are computed first.
         let is_intact = self.read_outcome.is_complete()
             && self.read_outcome.all_findings().all(|finding| finding.severity < Severity::Error);
-        let origin = if is_intact { self.fault_origin() } else { FaultOrigin::Unknown };
+        let origin = FaultOrigin::of(&self.read_outcome);
         let about_archive = [
             self.unused_secret(verified, rules),
             self.file_name.as_ref().and_then(|name| wrong_suffix(name, &self.read_outcome.layers)),
@@ -235,21 +243,6 @@ impl ReadArchive {
         findings.extend(about_archive.into_iter().flatten());
         findings.append(&mut self.sidecar_findings);
         findings
-    }
-
-    /// Returns what can be claimed about faulty members, if the archive was read without errors.
-    fn fault_origin(&self) -> FaultOrigin {
-        let read = &self.read_outcome;
-        let has_checksum = read.records.has_matching_digest
-            || read.layers.iter().any(|layer| layer.integrity == Integrity::Verified)
-            || read.summary.is_some_and(|summary| summary.format == Format::Zip);
-        if read.is_directory {
-            FaultOrigin::File
-        } else if has_checksum {
-            FaultOrigin::BeforeArchiving
-        } else {
-            FaultOrigin::Unknown
-        }
     }
 
     /// Warns about SQLite databases without rows and without logs, unless a rule has already done so.
@@ -429,7 +422,7 @@ fn offer_to_skip(finding: &mut Finding, origin: FaultOrigin) {
 }
 
 /// Removes the parts of a location that come only from reading a directory or a single file as a tar.
-fn simplify_location(location: &mut Location, format: Option<Format>) {
+pub(crate) fn simplify_location(location: &mut Location, format: Option<Format>) {
     match format {
         Some(Format::Folder) => location.offset = None,
         Some(Format::File) if location.entry.is_some() => {

@@ -6,15 +6,16 @@
 
 use std::sync::Arc;
 
-use veritar_core::SecretProvider;
+use veritar_core::{ArchiveCondition, SecretProvider};
 
 use crate::archive::Archive;
 use crate::conclusion::ReadArchive;
 use crate::error::Error;
 use crate::members::MemberDigest;
-use crate::nested::{OuterArchive, OuterArchives, share_protection};
+use crate::nested::{OuterArchive, OuterArchives, OuterCheck, share_protection};
 use crate::options::VerifyOptions;
 use crate::outcome::Outcome;
+use crate::recovery::{FirstPass, find_change};
 use crate::result::Verification;
 use crate::verification::{MemberDigests, read_with_sidecars};
 use crate::verifier::Verified;
@@ -107,7 +108,7 @@ pub(crate) fn read_inside(
     let mut split = archive.split.clone();
     let is_outermost_split = !inside.is_empty() && split.is_some();
     let mut compared_parts = is_outermost_split.then(|| archive.compare_volumes(&options.read)).transpose()?;
-    let (innermost, outer) = OuterArchives::open(archive, inside, &options.read, true, secrets)?;
+    let (innermost, outer) = OuterArchives::open(archive, inside, &options.read, OuterCheck::Everything, secrets)?;
     let mut innermost = innermost.map(|archive| read(archive, secrets));
     // An error in an outer archive is returned first, because it also explains why the inner one ended early.
     let mut outer = outer.finish()?;
@@ -153,15 +154,18 @@ fn conclude_with_advice(mut read: ReadArchive, options: &VerifyOptions) -> Verif
     let records = std::mem::take(&mut read.records);
     let directories = Arc::clone(&read.directories);
 
-    #[cfg_attr(not(feature = "parity"), expect(unused_mut, reason = "only PAR2 files add a finding"))]
+    let has_own_checksum = read.read_outcome.has_own_checksum();
     let mut verification = read.conclude(options);
-    #[cfg(feature = "parity")]
-    crate::recovery::find_change(&mut verification, &files, &directories, options);
-    #[cfg(feature = "parity")]
+
+    let condition = ArchiveCondition::of(&verification.findings);
+    let first = FirstPass { has_own_checksum, compared: &verification.compared, condition };
+    let change = find_change(&first, &files, &directories, &options.read);
+    verification.outcome.compared.extend(change.comparisons);
+    for finding in change.findings {
+        verification.outcome.add_finding(finding, options);
+    }
     if let Some(location) = location {
         crate::recovery::add_finding(&mut verification.outcome, &location, &records, &directories, options);
     }
-    #[cfg(not(feature = "parity"))]
-    drop((location, files, records, directories));
     verification
 }

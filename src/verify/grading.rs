@@ -5,11 +5,12 @@
 //! those that do not concern it.
 
 use veritar_core::code::{self, Code, OnError, Severity};
-use veritar_core::{Area, Finding};
+use veritar_core::{ArchiveCondition, Area, Finding};
 use veritar_envelope::Format;
 use veritar_rule::Evaluation;
 
 use crate::relaxed::RelaxedChecks;
+use crate::settle::ReadOutcome;
 
 /// The circumstances that make some findings irrelevant.
 pub(crate) struct Grading {
@@ -70,6 +71,21 @@ pub(crate) enum FaultOrigin {
     Unknown,
 }
 
+impl FaultOrigin {
+    /// Returns what can be claimed about the faulty members of an archive.
+    pub(crate) fn of(read: &ReadOutcome) -> Self {
+        if !read.is_complete() || read.condition() > ArchiveCondition::PossiblyDamaged {
+            Self::Unknown
+        } else if read.is_directory {
+            Self::File
+        } else if read.records.has_matching_digest || read.has_own_checksum() {
+            Self::BeforeArchiving
+        } else {
+            Self::Unknown
+        }
+    }
+}
+
 /// Returns the findings of the rules and content checks that matter for an extraction, with their severity for it.
 pub(crate) fn relevant_rule_findings(rules: &mut Evaluation, origin: FaultOrigin) -> impl Iterator<Item = Finding> {
     // A missing end marker and trailing data can mean that members are lost, so these errors remain.
@@ -81,6 +97,11 @@ pub(crate) fn relevant_rule_findings(rules: &mut Evaluation, origin: FaultOrigin
     about_container.into_iter().chain(about_content.into_iter().map(move |mut finding| {
         let is_damage = finding.code.on_error == OnError::Fail;
         let is_unread = !is_damage && Area::of(finding.code).is_unread_if_inconclusive();
+        // Without another checksum, a list in the archive is the only evidence for its content.
+        let is_change_in_archive = *finding.code == code::CHECKSUM_MISMATCH && origin == FaultOrigin::Unknown;
+        if is_change_in_archive || finding.warns_of_lost_data() {
+            return finding;
+        }
         if finding.severity != Severity::Error || is_unread {
             return finding.with_severity(Severity::Info);
         }

@@ -57,6 +57,7 @@
 mod archive;
 mod backup_manifest;
 mod census;
+mod checked;
 mod compare;
 mod conclusion;
 mod content;
@@ -70,6 +71,7 @@ mod error;
 mod extract;
 mod facts;
 mod grading;
+mod inspection;
 mod member_content;
 mod member_list;
 mod members;
@@ -77,15 +79,12 @@ mod nested;
 mod objects;
 mod options;
 mod outcome;
-#[cfg(feature = "parity")]
 mod parity;
 mod reader;
 mod records;
-#[cfg(feature = "parity")]
 mod recovery;
 mod registry;
 mod relaxed;
-#[cfg(feature = "parity")]
 mod repair;
 mod result;
 mod salvaging;
@@ -125,23 +124,21 @@ pub use directory_diff::{
 pub use entry_points::{verify, verify_inside, verify_with_digests, verify_with_facts};
 pub use error::{Damaged, Error};
 pub use extract::{ArchiveInput, ExtractError, ExtractOptions, Extraction, extract, extract_into, staging_for};
-#[cfg(feature = "parity")]
 pub use extract::{Salvage, SalvageRequest, Salvaged, SalvagedNames, extract_salvaged};
+pub use inspection::{Inspection, Reliance, inspect};
 pub use member_content::{Member, read_members};
 pub use member_list::{
     LIST_FORMAT, ListTarget, ListedFile, MemberTally, NameFilter, PendingList, StoredList, StoredMember,
 };
 pub use members::{MemberDigest, MemberDigester, member_digests};
-pub use nested::{OuterArchive, OuterArchives, share_protection};
+pub use nested::OuterArchive;
 pub use options::{Progress, ReadOptions, VerifyOptions};
 pub use outcome::{Layer, MemberCounts, Outcome, SecretMember, Secrets, Verdict};
-#[cfg(feature = "parity")]
 pub use parity::{ParityLayout, Percent, write_parity};
 pub use reader::{ArchiveReader, walk};
 pub use records::{
     FolderChecksums, RECORD_BYTES, absolute_paths, described_archive, par2_base, resolved_path, sidecar_receipt,
 };
-#[cfg(feature = "parity")]
 pub use repair::{
     AssessedMember, BitEvidence, Certainty, ExpectedMembers, NewArchive, NewFile, Recovered, RecoveredMember, Repair,
     RepairChange, RepairError, RepairRequest, Repaired, SalvageAssessment, UndoEvidence, assess_members,
@@ -153,9 +150,7 @@ pub use settle::{ReadOutcome, Settled, Unsettled};
 pub use severity_overrides::{SeverityLocked, SeverityOverrides};
 pub use similar_paths::SimilarPaths;
 pub use split::are_separate_archives;
-pub use split::{
-    detached_signatures, paths_in_checksum_lists, records_in_shared_lists, sidecar_paths, sidecar_records,
-};
+pub use split::{paths_in_checksum_lists, records_in_shared_lists, sidecar_paths, sidecar_records};
 pub use survey::{BackupSurvey, ClusterObjects, Overview, SizedPath, SurveyRequest};
 pub use unchanged::WithUnchanged;
 
@@ -172,6 +167,5 @@ pub use veritar_rule::RuleSelection;
 
 // Only the tests, benchmarks and fuzz targets use these.
 pub use digest::hash_source;
-#[cfg(feature = "parity")]
 pub use parity::{Parity, ParityAssessment, ParityError};
 pub use records::recorded_start;

@@ -22,8 +22,9 @@ use veritar_io::{BufferedSource, Chunk, touch_pages, zeros};
 use veritar_rule::PathWatch;
 
 use crate::archive::Archive;
+use crate::compare::members::PathFilter;
 use crate::error::Error;
-use crate::options::{Progress, ReadOptions};
+use crate::options::{Progress, ReadOptions, VerifyOptions};
 use crate::outcome::MemberCounts;
 use crate::reader::ArchiveReader;
 use crate::settle::{ReadOutcome, Settled, Unsettled};
@@ -33,7 +34,17 @@ const QUEUED_CHUNKS: usize = 8;
 
 /// The archives around the innermost one, outermost first. Each is read by its own thread.
 #[must_use = "call `finish` to learn what is wrong with them"]
-pub struct OuterArchives(Vec<Reading>);
+pub(crate) struct OuterArchives(Vec<Reading>);
+
+/// Says how much of an outer archive is checked, apart from its layers.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(crate) enum OuterCheck {
+    Headers,
+    /// If there is no layer, the inner archive is also compared with the checksum lists of the outer one.
+    Member,
+    /// The content of all other members is read as well.
+    Everything,
+}
 
 /// An outer archive that is being read, and the member to extract from it.
 struct Reading {
@@ -71,19 +82,18 @@ pub struct OuterContent {
 }
 
 impl OuterArchives {
-    /// Opens nested archives: the first of `members` inside `archive`, the second inside the first, and so on. With
-    /// `read_all`, the content of all other members is read as well.
+    /// Opens nested archives: the first of `members` inside `archive`, the second inside the first, and so on.
     ///
     /// Returns the innermost archive, or `None` if it could not be reached. The caller must read and drop it before
     /// calling [`finish`](Self::finish).
     ///
     /// # Errors
     /// Fails if an archive cannot be read, or if a secret cannot be fetched.
-    pub fn open(
+    pub(crate) fn open(
         archive: Archive,
         members: &[Vec<u8>],
         options: &ReadOptions,
-        read_all: bool,
+        extent: OuterCheck,
         secrets: &mut dyn SecretProvider,
     ) -> Result<(Option<Archive>, Self), Error> {
         let mut readings = Vec::with_capacity(members.len());
@@ -102,10 +112,17 @@ impl OuterArchives {
             let options = ReadOptions { progress: Arc::<Progress>::default(), ..options.clone() };
             let reader = ArchiveReader::open(archive, &options, secrets)?;
             let (sender, receiver) = sync_channel(QUEUED_CHUNKS);
-            let extractor = MemberExtractor::new(member, read_all, sender, &options.limits);
+            let extractor = MemberExtractor::new(member, extent == OuterCheck::Everything, sender, &options.limits);
             let is_readable = reader.is_open();
             let walk = move || {
-                let mut result = reader.walk(extractor)?;
+                let mut result = if extent != OuterCheck::Headers && reader.formats().is_empty() {
+                    // The reader of the inner archive checks its content.
+                    let judged_content = PathFilter::new(&[], &["**".to_owned()]).unwrap_or_default();
+                    let options = VerifyOptions { judged_content, ..VerifyOptions::for_content(&options) };
+                    reader.walk_checked(extractor, |extractor| extractor.is_sending, &options)?
+                } else {
+                    reader.walk(extractor)?
+                };
                 // If the member was never found, dropping the sender ends the input of the inner archive.
                 result.value_mut().sender = None;
                 Ok(result)
@@ -127,7 +144,7 @@ impl OuterArchives {
     ///
     /// # Errors
     /// Fails if an outer archive cannot be read. The archive inside it has then ended early for the same reason.
-    pub fn finish(self) -> Result<Vec<OuterArchive>, Error> {
+    pub(crate) fn finish(self) -> Result<Vec<OuterArchive>, Error> {
         self.0.into_iter().map(Reading::finish).collect()
     }
 }
@@ -174,7 +191,7 @@ fn too_deep(archive: String, wanted: usize, limit: u64) -> ReadOutcome {
 ///
 /// The protection of an outer archive covers everything inside it. The protection of the innermost archive is also
 /// enough for all outer ones, because only its content is verified. Call this after all archives have been read.
-pub fn share_protection(outer: &mut [OuterArchive], innermost: &mut ReadOutcome) {
+pub(crate) fn share_protection(outer: &mut [OuterArchive], innermost: &mut ReadOutcome) {
     share(outer, innermost, ReadOutcome::is_signed, ReadOutcome::waive_signature);
     share(outer, innermost, ReadOutcome::is_encrypted, ReadOutcome::waive_encryption);
 }

@@ -2,7 +2,7 @@
 
 use veritar_core::code::{Code, Severity};
 use veritar_core::{Finding, escaped};
-use veritar_rule::{AppliedRuleSet, RuleSelection, find_built_in, is_known_product};
+use veritar_rule::{AppliedRuleSet, RuleSelection, RuleSet, find_built_in, is_known_product};
 
 use crate::options::VerifyOptions;
 
@@ -10,6 +10,29 @@ use crate::options::VerifyOptions;
 pub(crate) struct RelaxedChecks<'a> {
     options: &'a VerifyOptions,
     lowered: Vec<(&'static Code, Severity)>,
+}
+
+impl VerifyOptions {
+    /// Returns the errors that the user has lowered, with an option or in a rule file. Quiet runs do not print them.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn lowered_codes(&self) -> Vec<&'static Code> {
+        let mut settings = self.severities.settings().to_vec();
+        for set in &self.rules {
+            if !is_unchanged_built_in(set) {
+                settings.extend(set.lowered_severities());
+            }
+        }
+        settings
+            .into_iter()
+            .filter(|(code, severity)| *severity == Severity::Warning && code.severity == Severity::Error)
+            .map(|(code, _)| code)
+            .collect()
+    }
+}
+
+fn is_unchanged_built_in(set: &RuleSet) -> bool {
+    find_built_in(set.id()).is_some_and(|built_in| built_in.text() == set.text())
 }
 
 impl<'a> RelaxedChecks<'a> {
@@ -39,14 +62,12 @@ impl<'a> RelaxedChecks<'a> {
         let options = self.options;
         for set in options.candidate_rules() {
             let Some(applied) = applied.iter().find(|applied| applied.id == set.id()) else { continue };
-            let built_in = find_built_in(set.id());
-            let is_unchanged_built_in = built_in.is_some_and(|built_in| built_in.text() == set.text());
-            if is_unchanged_built_in {
+            if is_unchanged_built_in(&set) {
                 continue;
             }
             let file = escaped(set.file_name().as_bytes());
             // A user's rule set can replace a built-in one in two ways. The first is to have the same ID.
-            let has_built_in_id = built_in.is_some();
+            let has_built_in_id = find_built_in(set.id()).is_some();
             // The second is to be chosen although another set also recognises the archive, in which case
             // `is_only_match` is false. That field is also false for a set that the user named, because no other set
             // was tried. A named set therefore counts as a replacement only if veritar has its own rules for the

@@ -9,8 +9,8 @@
 
 use veritar_archive::{WalkSummary, tar};
 use veritar_core::code::{self, Severity};
-use veritar_core::{Depth, ExpectedEncryption, Finding, Location, SuffixRole, last_suffix_role};
-use veritar_envelope::{Format, LayerReport, discard_untrusted, is_complete};
+use veritar_core::{ArchiveCondition, Depth, ExpectedEncryption, Finding, Location, SuffixRole, last_suffix_role};
+use veritar_envelope::{Format, Integrity, LayerReport, discard_untrusted, is_complete};
 use veritar_rule::{ArchiveFacts, EndMarker};
 
 use crate::compare::{Comparison, Record};
@@ -70,6 +70,14 @@ impl<T> Unsettled<T> {
 
     pub(crate) fn map<U>(self, convert: impl FnOnce(T) -> U) -> Unsettled<U> {
         Unsettled { value: convert(self.value), outcome: self.outcome }
+    }
+
+    /// Like [`Self::try_map`], but `convert` can add findings. They are discarded if the value turns out to be forged.
+    pub(crate) fn try_map_with_outcome<U, E>(
+        mut self,
+        convert: impl FnOnce(T, &mut ReadOutcome) -> Result<U, E>,
+    ) -> Result<Unsettled<U>, E> {
+        Ok(Unsettled { value: convert(self.value, &mut self.outcome)?, outcome: self.outcome })
     }
 
     /// Returns the findings about the layers and the container, which may still turn out to be forged.
@@ -259,6 +267,19 @@ impl ReadOutcome {
     #[must_use]
     pub fn is_complete(&self) -> bool {
         self.summary.is_some_and(|summary| summary.is_complete && !summary.is_stopped) && is_complete(&self.layers)
+    }
+
+    /// Summarises the findings.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn condition(&self) -> ArchiveCondition {
+        ArchiveCondition::of(self.all_findings())
+    }
+
+    /// Whether a layer or the container has a checksum that reveals any changed byte.
+    pub(crate) fn has_own_checksum(&self) -> bool {
+        self.layers.iter().any(|layer| layer.integrity == Integrity::Verified)
+            || self.summary.is_some_and(|summary| summary.format == Format::Zip)
     }
 
     /// Whether a layer failed its authentication, so that everything inside it may be forged and was discarded.

@@ -45,17 +45,23 @@ impl Archive {
     /// Adds the records and the manifest from the sidecar files of the archive. A manifest that is already set is kept.
     pub(crate) fn with_sidecars(self, options: &ReadOptions) -> Result<Self, Error> {
         let Some(path) = &self.location else { return Ok(self) };
-        let found = match &self.split {
-            Some(split) => split.records(&options.trust.certificates, &self.lists),
-            None => records::sidecar_records(path, &options.trust.certificates, &self.lists),
-        };
         let manifest = match self.manifest {
             Some(_) => None,
             None => read_manifest(path).map_err(|error| Error::Input { archive: path.name(), error })?,
         };
 
-        let archive = self.compared_with(found);
+        let archive = self.with_records(options);
         Ok(if manifest.is_some() { archive.with_manifest(manifest) } else { archive })
+    }
+
+    /// Adds the digests and signatures from the sidecar files of the archive.
+    pub(crate) fn with_records(self, options: &ReadOptions) -> Self {
+        let found = match (&self.split, &self.location) {
+            (Some(split), _) => split.records(&options.trust.certificates, &self.lists),
+            (None, Some(path)) => records::sidecar_records(path, &options.trust.certificates, &self.lists),
+            (None, None) => Vec::new(),
+        };
+        self.compared_with(found)
     }
 
     /// Compares each volume with the digests in its own sidecar files. A volume that has any is read for this purpose.

@@ -11,15 +11,16 @@ use std::sync::Arc;
 
 use veritar_core::code::{self, OnError, Severity};
 use veritar_core::{Finding, Location, SecretProvider};
-use veritar_rule::{ARCHIVE_ONLY, RuleEvaluator, RuleSelection, RuleSet, single_file_rules};
+use veritar_rule::{ARCHIVE_ONLY, RuleEvaluator, RuleSelection, RuleSet, find_built_in, single_file_rules};
 
 use crate::archive::Archive;
 use crate::backup_manifest::BackupManifest;
 use crate::conclusion::ReadArchive;
 use crate::content::ContentCheck;
+use crate::digest::HashAlgorithms;
 use crate::directory::PackedDirectory;
 use crate::error::Error;
-use crate::options::VerifyOptions;
+use crate::options::{ReadOptions, VerifyOptions};
 use crate::outcome::{Outcome, Verdict};
 use crate::reader::{ArchiveReader, GzipDecoding};
 use crate::relaxed::RelaxedChecks;
@@ -212,6 +213,18 @@ fn rules_for(reader: &ArchiveReader, options: &VerifyOptions) -> (Vec<Arc<RuleSe
             (sets.chain([Arc::clone(only)]).collect(), RuleSelection::AutoOrLast)
         }
         rules => (rules.to_vec(), options.selection),
+    }
+}
+
+impl VerifyOptions {
+    /// Returns the options for checking content that is handed out. No product's rules apply to it.
+    pub(crate) fn for_content(read: &ReadOptions) -> Self {
+        Self {
+            read: ReadOptions { hashes: HashAlgorithms::NONE, salvage: false, ..read.clone() },
+            rules: find_built_in(ARCHIVE_ONLY).into_iter().cloned().collect(),
+            selection: RuleSelection::Named,
+            ..Self::default()
+        }
     }
 }
 

@@ -76,7 +76,8 @@ const LAYERS: &[(&str, &str, &[&str])] = &[
 ];
 
 /// The modules of `verify` that build on the reading of archives. Only a later module in this list may import one.
-const ABOVE_THE_READER: [&str; 6] = ["repair", "recovery", "entry_points", "extract", "deep_search", "directory_diff"];
+const ABOVE_THE_READER: [&str; 7] =
+    ["repair", "recovery", "inspection", "entry_points", "extract", "deep_search", "directory_diff"];
 
 /// Code that must not name a path, although its crate may.
 const FORBIDDEN: &[(&str, &str)] = &[

@@ -3,7 +3,7 @@
 use std::ops::RangeInclusive;
 
 use veritar_core::code::{self, OnError};
-use veritar_core::decode_text;
+use veritar_core::{MAX_MESSAGE_LINES, decode_text};
 use veritar_envelope::{Format, MessageEncoding, detect_message, diagnose, is_encrypted_message, sniff};
 
 use super::export::detect_export;
@@ -296,5 +296,8 @@ fn classify_short_text(name: FileName<'_>, text: &str) -> Option<ContentKind> {
         return None;
     }
     let is_error = ERROR_WORDS.iter().any(|word| has_word_ending(line, word));
-    Some(if is_error { ContentKind::ErrorMessage } else { ContentKind::ShortText })
+    if is_error {
+        return Some(ContentKind::ErrorMessage);
+    }
+    (text.lines().count() <= MAX_MESSAGE_LINES).then_some(ContentKind::ShortText)
 }

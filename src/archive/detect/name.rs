@@ -3,7 +3,7 @@
 //! Intact content identifies itself. The name matters when a command has failed and left something else behind, such as
 //! an empty file or an error message.
 
-use veritar_core::{SuffixReader, SuffixRole, base_name, has_month_date};
+use veritar_core::{SuffixReader, SuffixRole, base_name, has_month_date, split_known_suffix};
 
 /// The content that a name leads a user to expect.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -58,6 +58,7 @@ impl<'a> FileName<'a> {
         // A name is "wrapped" if it has a suffix of compression or encryption, such as `.gz`.
         let is_wrapped = stem.len() < unrotated.len();
         let promise = match promise_of_plain_name(stem) {
+            ExpectedContent::Nothing if let Some(promise) = promise_in_rare_layer(stem) => promise,
             promise if !is_wrapped => promise,
             ExpectedContent::Archive => ExpectedContent::Archive,
             ExpectedContent::Dump => ExpectedContent::WrappedDump,
@@ -77,6 +78,8 @@ impl<'a> FileName<'a> {
         }
         let stem = without_layer_suffixes(self.name);
         let promise = match promise_of_plain_name(stem) {
+            // The file has content, so `site.tar.asc` is no signature.
+            _ if promise_in_rare_layer(stem).is_some() => ExpectedContent::Archive,
             // `nightly.gz` may hold anything, but `orders.csv.gz` and `syslog.2.gz` say what they hold.
             ExpectedContent::Nothing if split_suffix(stem).is_none() && !is_log(stem) => ExpectedContent::Hint,
             promise => promise,
@@ -165,6 +168,29 @@ fn promise_of_plain_name(name: &[u8]) -> ExpectedContent {
         Some(SuffixRole::Backup | SuffixRole::BackupOrSpareCopy) => ExpectedContent::Hint,
         None if is_one_of(suffix, DOCUMENT_SUFFIXES) => ExpectedContent::Document,
         _ => ExpectedContent::Nothing,
+    }
+}
+
+/// Returns the promise of a backup whose name ends in a suffix such as `.zstd`. Stored names keep such a suffix, so
+/// [`role_of`] does not know it.
+fn promise_in_rare_layer(name: &[u8]) -> Option<ExpectedContent> {
+    let (mut stem, outermost) = split_known_suffix(name).filter(|(_, role)| role.is_layer())?;
+    while let Some((rest, role)) = split_known_suffix(stem)
+        && role.is_layer()
+    {
+        stem = rest;
+    }
+
+    // `NAME.asc` is often the signature of `NAME`. It gets a weaker promise, which ordinary text does not break.
+    let may_be_signature = outermost.is_encryption();
+    match promise_of_plain_name(stem) {
+        ExpectedContent::Archive if may_be_signature => Some(ExpectedContent::Wrapped),
+        ExpectedContent::Archive => Some(ExpectedContent::Archive),
+        ExpectedContent::Dump if !may_be_signature => Some(ExpectedContent::WrappedDump),
+        ExpectedContent::Dump | ExpectedContent::Sql | ExpectedContent::Database => {
+            Some(ExpectedContent::WrappedPossibleDump)
+        }
+        _ => None,
     }
 }
 

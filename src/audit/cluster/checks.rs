@@ -23,7 +23,7 @@ use crate::options::AuditOptions;
 use crate::part::{Part, PartKind, PartStatus};
 use crate::readiness::Readiness;
 use crate::readiness::{MAX_REPEATED, repeated};
-use crate::record::{AuditedArchive as _, DATED_BY_CONTENT};
+use crate::record::{AuditedArchive as _, DATED_BY_CONTENT, decay_warning, has_decayed};
 use crate::{registry_origin, restore};
 
 /// Errors with these codes mean that parts which passed individually do not fit together.
@@ -64,6 +64,7 @@ pub(crate) fn check_cluster(
         checks.findings.extend(history.losses(part, censuses, &options.items));
         checks.check_rehearsal(part, &rehearsed);
     }
+    checks.report_decay(cluster, &candidates);
     checks.check_same_cluster();
     checks.check_order();
     checks.check_replica();
@@ -286,6 +287,24 @@ impl<'a> SetChecks<'a> {
         }
     }
 
+    /// Reports the older archives that were intact once.
+    fn report_decay(&mut self, cluster: &Cluster, candidates: &Candidates<'_>) {
+        let mut reported: Vec<&str> = Vec::new();
+        for part in self.parts {
+            reported.extend(
+                self.record(part).into_iter().chain(candidates.newer_failures(part)).map(|record| &*record.source),
+            );
+        }
+        let archives = cluster.archives.iter().filter_map(|index| self.records.get(*index));
+        let decayed =
+            archives.filter(|record| !record.is_deleted && has_decayed(record) && !reported.contains(&&*record.source));
+        let warnings: Vec<Finding> = decayed
+            .take(MAX_REPEATED)
+            .map(|record| decay_warning(record, &record.failure().unwrap_or_default()))
+            .collect();
+        self.findings.extend(warnings);
+    }
+
     /// Copies the errors and warnings of the part's archive into the findings of the set.
     fn repeat_findings(&mut self, part: &Part) {
         let Some(record) = self.record(part) else { return };
@@ -305,7 +324,7 @@ impl<'a> SetChecks<'a> {
 
         let first_repeated = self.findings.len();
         for severity in [Severity::Error, Severity::Warning] {
-            let findings = record.findings.iter().filter(|finding| finding.severity == severity);
+            let findings = record.problems().filter(|finding| finding.severity == severity);
             let subject = format!("{title}: {name}");
             self.findings.extend(findings.take(MAX_REPEATED).map(|finding| repeated(finding, &subject)));
         }

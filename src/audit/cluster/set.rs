@@ -7,6 +7,8 @@ use veritar_core::code::Severity;
 use veritar_core::{Finding, escaped_short};
 use veritar_history::document::{ArchiveRecord, Overall};
 
+use crate::alarms::is_alarming_in_cluster;
+use crate::options::AuditOptions;
 use crate::part::{Part, PartKind, PartStatus};
 use crate::readiness::Readiness;
 use crate::record::AuditedArchive as _;
@@ -40,6 +42,18 @@ pub struct BackupSet {
 }
 
 impl BackupSet {
+    /// Whether a quiet audit prints the set even if it is ready.
+    pub(crate) fn has_alarm(&self, options: &AuditOptions) -> bool {
+        self.findings.iter().any(|finding| is_alarming_in_cluster(finding, &options.lowered))
+    }
+
+    /// Returns the findings of one severity, the most serious first.
+    pub(crate) fn findings_of(&self, severity: Severity) -> impl Iterator<Item = &Finding> {
+        let mut findings: Vec<&Finding> = self.findings.iter().filter(|finding| finding.severity == severity).collect();
+        findings.sort_by_key(|finding| finding.precedence());
+        findings.into_iter()
+    }
+
     pub(crate) fn has_all_parts(&self) -> bool {
         self.parts.iter().filter(|part| part.archive.is_some()).count() == PartKind::ALL.len()
     }
@@ -118,8 +132,7 @@ impl BackupSet {
             return None;
         }
 
-        let error = newest.findings.iter().find(|finding| finding.severity == Severity::Error);
-        let reason = newest.error.as_deref().or(error.map(|error| &*error.message)).unwrap_or("it does not pass");
+        let reason = newest.failure().unwrap_or_else(|| "it does not pass".to_owned());
         Some(format!("; the newest backup, {}, cannot be used: {reason}", newest.source))
     }
 

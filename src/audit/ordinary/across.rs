@@ -4,20 +4,21 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use veritar_core::code::{self, Severity};
 use veritar_core::{Finding, Location, escaped_short, shell_quoted};
-use veritar_history::document::DatabaseKind::{PostgresCustom, PostgresDirectory, PostgresSql};
-use veritar_history::document::{ArchiveRecord, Database};
-use veritar_history::{ItemKind, short_name, strays};
+use veritar_history::document::ArchiveRecord;
+use veritar_history::{ItemKind, document, short_name, strays};
 
 use super::grouping::Group;
 use super::{AllSeries, Series, checks, runs};
+use crate::alarms::{CompanionDumps, is_alarming_in_series};
 use crate::details::Details;
 
 impl<'a> AllSeries<'a> {
     pub(super) fn compare_series(&self, listed: &mut [Series], details: &dyn Details) {
         self.report_incomplete_runs(listed, details);
-        self.mute_maintenance_databases(listed);
+
         self.warn_of_strays(listed);
         self.warn_of_broad_acceptances(listed);
+        self.mute_routine_warnings(listed);
     }
 
     fn report_incomplete_runs(&self, listed: &mut [Series], details: &dyn Details) {
@@ -40,22 +41,20 @@ impl<'a> AllSeries<'a> {
         }
     }
 
-    /// A job that dumps every database of PostgreSQL also dumps the two empty ones that each server has. They are only
-    /// alarming if no other dump has data.
-    fn mute_maintenance_databases(&self, listed: &mut [Series]) {
+    /// Marks the warnings that a quiet audit never prints.
+    fn mute_routine_warnings(&self, listed: &mut [Series]) {
         let newest = |series: &Series| self.records.get(series.newest()?.record?);
-        let has_data = |record: &ArchiveRecord| {
-            let is_of_postgres =
-                |dump: &Database| matches!(dump.kind, PostgresSql | PostgresCustom | PostgresDirectory);
-            record.facts().other_databases.iter().any(|dump| is_of_postgres(dump) && !dump.is_empty)
-        };
-        if !listed.iter().filter_map(newest).any(has_data) {
-            return;
+        let mut dumps = CompanionDumps::default();
+        for record in listed.iter().filter_map(newest) {
+            dumps.add(&record.facts().other_databases, record.findings.iter().map(document::Finding::known_code));
         }
         for series in listed {
-            let name = newest(series).and_then(ArchiveRecord::database_name).unwrap_or(short_name(&series.name));
-            if matches!(name, "postgres" | "template1") {
-                series.muted.extend(series.findings.iter().position(|finding| *finding.code == code::DUMP_NO_TABLE));
+            let stated_name = newest(series).and_then(ArchiveRecord::database_name);
+            for (position, finding) in series.findings.iter().enumerate() {
+                let is_harmless = dumps.explain(finding.code, stated_name, short_name(&series.name));
+                if is_harmless || !is_alarming_in_series(finding, &self.options.lowered) {
+                    series.muted.insert(position);
+                }
             }
         }
     }

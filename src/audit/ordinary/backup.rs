@@ -1,10 +1,10 @@
 //! Collects the facts about each backup of a series: its condition, its time and its size.
 
 use jiff::Timestamp;
-use veritar_core::code::{self, OnError, Severity};
-use veritar_core::{Area, Container, base_name_str, escaped_short, parent_path_str};
+use veritar_core::code::{self, Severity};
+use veritar_core::{Area, Container, FindingKind, base_name_str, escaped_short, parent_path_str};
 use veritar_history::document::{ArchiveRecord, ChainPosition, Finding, Overall};
-use veritar_history::{BackupSize, BackupTime, SeriesPosition, TimeSource, date_in, suggests_data_loss};
+use veritar_history::{BackupSize, BackupTime, SeriesPosition, TimeSource, date_in};
 
 use super::copies::FileIdentity;
 use super::grouping::{File, Group, Member};
@@ -20,8 +20,8 @@ pub(crate) struct Backup {
     /// The index of the record, or `None` if the file was not verified.
     pub(crate) record: Option<usize>,
     pub(crate) condition: Condition,
-    /// Whether the archive has a warning that it may have lost data. It can pass all the same.
-    pub(crate) may_have_lost_data: bool,
+    /// The kind of the most serious warning about damaged or missing data. The archive can pass all the same.
+    pub(crate) doubt: Option<FindingKind>,
     /// The members with bad content, if the archive around them is intact.
     pub(crate) bad_members: Vec<String>,
     pub(crate) time: Option<BackupTime>,
@@ -70,13 +70,20 @@ pub(crate) enum Condition {
 #[derive(Debug, PartialEq, Eq)]
 pub(crate) struct Problem {
     pub(crate) reason: String,
+    pub(crate) kind: FindingKind,
     /// The next step, if the verification has named one.
     pub(crate) fix: Option<String>,
 }
 
+impl Problem {
+    fn unchecked(reason: &str) -> Self {
+        Self { reason: reason.to_owned(), kind: FindingKind::Unchecked, fix: None }
+    }
+}
+
 impl Condition {
     fn of(file: File<'_>, fail_on_warning: bool) -> Self {
-        let problem = |reason: &str| Problem { reason: reason.to_owned(), fix: None };
+        let problem = |reason: &str| Problem { kind: FindingKind::Damaged, ..Problem::unchecked(reason) };
         if file.is_rejected() {
             let fix = "Run `veritar status` on the directory to see why the backup failed, then run the backup again.";
             return Self::Failed(Problem { fix: Some(fix.to_owned()), ..problem("`veritar backup` has rejected it") });
@@ -84,7 +91,7 @@ impl Condition {
         match file {
             File::Verified(_, record) => Self::of_record(record, fail_on_warning),
             File::Skipped(file) if file.bytes == 0 => Self::Failed(problem("the file is empty")),
-            File::Skipped(_) => Self::Failed(problem("it is neither an archive nor a dump")),
+            File::Skipped(_) => Self::Failed(Problem::unchecked("it is neither an archive nor a dump")),
         }
     }
 
@@ -93,27 +100,23 @@ impl Condition {
             return Self::Intact;
         }
         if let Some(error) = &record.error {
-            return Self::Unchecked(Problem { reason: error.clone(), fix: None });
+            return Self::Unchecked(Problem::unchecked(error));
         }
 
-        let with_severity = |severity| record.findings.iter().filter(move |finding| finding.severity == severity);
+        let with_severity = |severity| record.problems().filter(move |finding| finding.severity == severity);
         let errors = || with_severity(Severity::Error).filter(|finding| !doubts_only_completeness(finding));
         let warning = with_severity(Severity::Warning).next();
-        let is_failure =
-            |finding: &&Finding| code::find(&finding.code).is_some_and(|code| code.on_error == OnError::Fail);
         let problem = |finding: Option<&Finding>| match finding {
             Some(finding) => Problem {
-                reason: match finding.unnamed_member() {
-                    Some(member) => format!("{member}: {} ({})", finding.message, finding.code),
-                    None => format!("{} ({})", finding.message, finding.code),
-                },
+                reason: format!("{} ({})", finding.summary(), finding.code),
+                kind: finding.kind(),
                 fix: Some(finding.help.to_string()).filter(|help| !help.is_empty()),
             },
-            None => Problem { reason: "its report gives no reason".to_owned(), fix: None },
+            None => Problem::unchecked("its report gives no reason"),
         };
 
         if record.verdict == Overall::Fail {
-            let mut problem = problem(errors().find(is_failure).or(errors().next()).or(warning));
+            let mut problem = problem(errors().next().or(warning));
             if let Some(advice) = record.findings.iter().find(|finding| finding.code == code::SOURCE_REPAIRABLE.id) {
                 problem.reason = format!("{}; {}", problem.reason, advice.message);
             }
@@ -154,8 +157,9 @@ fn bad_members(record: &ArchiveRecord) -> Option<Vec<String>> {
     Some(members)
 }
 
-pub(crate) fn warns_of_data_loss(finding: &Finding) -> bool {
-    finding.warning_code().is_some_and(suggests_data_loss)
+fn doubt(record: &ArchiveRecord) -> Option<FindingKind> {
+    let warnings = record.findings.iter().filter(|finding| finding.severity == Severity::Warning);
+    warnings.map(Finding::kind).filter(|kind| kind.is_about_lost_data()).min()
 }
 
 impl Backup {
@@ -163,7 +167,7 @@ impl Backup {
         let file = member.file;
         let (path, record) = (file.path(), file.record());
         let condition = match is_unread {
-            true => Condition::Unchecked(Problem { reason: "veritar cannot read its format".to_owned(), fix: None }),
+            true => Condition::Unchecked(Problem::unchecked("veritar cannot read its format")),
             false if extent == Extent::Incremental && record.is_some_and(has_only_directories) => Condition::Intact,
             false => Condition::of(file, options.fail_on_warning),
         };
@@ -181,7 +185,7 @@ impl Backup {
             content_bytes: (condition == Condition::Intact).then_some(content_bytes),
             volatile_bytes: facts.volatile_bytes,
             condition,
-            may_have_lost_data: record.is_some_and(|record| record.findings.iter().any(warns_of_data_loss)),
+            doubt: record.and_then(doubt),
             bad_members: record.and_then(bad_members).unwrap_or_default(),
             time: member.dated.time,
             bytes,

@@ -43,7 +43,7 @@ use veritar_core::{Finding, human_duration, shell_quoted};
 use veritar_history::document::{ArchiveRecord, Overall};
 use veritar_history::{Loss, date_in};
 
-use crate::alarms::{is_alarming_in_series, warns_of_loss};
+use crate::alarms::warns_of_loss;
 use crate::details::Details;
 use crate::losses::{Censuses, HiddenLoss};
 use crate::options::{AuditOptions, SkippedFile};
@@ -168,9 +168,7 @@ impl Series {
         let fails_on_warnings = self.verdict != Readiness::Ready && !has_errors;
         let is_printed = move |(position, finding): &(usize, &Finding)| match finding.severity {
             Severity::Error => true,
-            Severity::Warning => {
-                fails_on_warnings || (is_alarming_in_series(finding) && !self.muted.contains(position))
-            }
+            Severity::Warning => fails_on_warnings || !self.muted.contains(position),
             Severity::Info => false,
         };
         self.findings.iter().enumerate().filter(is_printed).map(|(_, finding)| finding)
@@ -181,7 +179,7 @@ impl Series {
         let newest = self.newest().map(Backup::name).unwrap_or_default();
         let describe = |(position, finding): (usize, &Finding)| {
             let may_last =
-                finding.severity == Severity::Warning && is_alarming_in_series(finding) && !warns_of_loss(finding);
+                finding.severity == Severity::Warning && !self.muted.contains(&position) && !warns_of_loss(finding);
             // This message has an age, and any other change of a message is news.
             let detail = if *finding.code == code::AUDIT_REHEARSAL_OLD { "" } else { &finding.message };
             may_last.then(|| (position, format!("{} {} {}", self.name, finding.code.id, detail.replace(&newest, ""))))

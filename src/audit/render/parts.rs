@@ -5,7 +5,7 @@
 use std::collections::BTreeSet;
 use std::io;
 
-use veritar_core::{escaped, escaped_message};
+use veritar_core::{FindingKind, escaped, escaped_message};
 use veritar_history::document::ArchiveRecord;
 use veritar_report::{GREEN, RED, TextWriter};
 
@@ -69,7 +69,7 @@ pub(super) fn write_parts(
 
     for (part, archive) in parts.iter().zip(archives) {
         let style = if part.status == PartStatus::Present { GREEN } else { RED };
-        let (title, status) = (part.kind.title(), part.status.as_str());
+        let (title, status) = (part.kind.title(), status_word(part, records));
         let padded_to = if archive.is_some() { STATUS_COLUMNS } else { 0 };
         write!(out, "{:INDENT$}{title:<TITLE_COLUMNS$} {style}{status:<padded_to$}{style:#}", "")?;
         match archive {
@@ -86,4 +86,11 @@ fn is_in_one_directory(set: &BackupSet, records: &[ArchiveRecord]) -> bool {
     let existing = set.history.iter().filter_map(|index| records.get(*index)).filter(|record| !record.is_deleted);
     let directories: BTreeSet<&str> = existing.map(ArchiveRecord::directory).collect();
     directories.len() == 1
+}
+
+/// Returns the status of a part. JSON calls every failed part damaged, but the text keeps that word for damage.
+fn status_word(part: &Part, records: &[ArchiveRecord]) -> &'static str {
+    let problem = part.archive.and_then(|index| records.get(index)?.problems().next());
+    let has_other_problem = problem.is_some_and(|problem| problem.kind() != FindingKind::Damaged);
+    if part.status == PartStatus::Damaged && has_other_problem { "failed" } else { part.status.as_str() }
 }

@@ -5,7 +5,7 @@ use std::collections::BTreeSet;
 use std::io;
 
 use veritar_core::code::Severity;
-use veritar_core::{Area, counted, escaped, escaped_message, human_bytes, parent_path_str, shell_quoted};
+use veritar_core::{Area, FindingKind, counted, escaped, escaped_message, human_bytes, parent_path_str, shell_quoted};
 use veritar_history::document::{ArchiveRecord, Overall};
 use veritar_report::{GREEN, RED, TextWriter, YELLOW, explain_finding, write_message};
 use veritar_steps::DatabaseNames;
@@ -123,7 +123,8 @@ fn describe_history(series: &Series) -> String {
 /// Writes the row for one backup. It is never word-wrapped, but the path gets a line of its own if the row is too long.
 fn write_backup(out: &mut dyn TextWriter, label: &str, backup: &Backup) -> io::Result<()> {
     let (style, condition) = match &backup.condition {
-        Condition::Intact if backup.may_have_lost_data => (YELLOW, "possibly damaged"),
+        Condition::Intact if backup.doubt == Some(FindingKind::Damaged) => (YELLOW, "possibly damaged"),
+        Condition::Intact if backup.doubt.is_some() => (YELLOW, "possibly incomplete"),
         condition @ Condition::Intact => (GREEN, condition.as_str()),
         condition @ Condition::Failed(_) => (RED, condition.as_str()),
         condition @ Condition::Unchecked(_) => (YELLOW, condition.as_str()),
@@ -145,16 +146,16 @@ fn write_findings<'a>(
     explained: &mut Explained<'a>,
 ) -> io::Result<()> {
     let is_brief = options.is_brief(out) && !options.is_quiet;
-    let findings: Vec<_> = if options.is_quiet { series.alarms().collect() } else { series.findings.iter().collect() };
-    for severity in Severity::ALL {
-        for finding in findings.iter().filter(|finding| finding.severity == severity) {
-            write_message(out, finding)?;
-            // The audit's own warnings are rare and need action. Those of an archive tend to recur every night.
-            let is_important = severity == Severity::Error
-                || (severity == Severity::Warning && Area::of(finding.code).is_about_several_backups());
-            if (is_important || !is_brief) && explained.insert((finding.why(), finding.fix())) {
-                explain_finding(out, finding, "")?;
-            }
+    let mut findings: Vec<_> =
+        if options.is_quiet { series.alarms().collect() } else { series.findings.iter().collect() };
+    findings.sort_by_key(|finding| finding.precedence());
+    for finding in findings {
+        write_message(out, finding)?;
+        // The audit's own warnings are rare and need action. Those of an archive tend to recur every night.
+        let is_important = finding.severity == Severity::Error
+            || (finding.severity == Severity::Warning && Area::of(finding.code).is_about_several_backups());
+        if (is_important || !is_brief) && explained.insert((finding.why(), finding.fix())) {
+            explain_finding(out, finding, "")?;
         }
     }
     Ok(())

@@ -11,7 +11,7 @@ use veritar_history::document::{ArchiveRecord, Unverified};
 use veritar_report::{DIMMED, GREEN, RED, TextWriter, YELLOW, explain_finding, write_message};
 
 use super::series_text::write_series;
-use crate::alarms::{is_alarming_in_cluster, warns_of_loss};
+use crate::alarms::warns_of_loss;
 use crate::assessment::Audit;
 use crate::cluster::BackupSet;
 use crate::readiness::Readiness;
@@ -79,7 +79,8 @@ pub fn write_audit_with(
 
     match &audit.sets[..] {
         [] => {}
-        sets if options.is_quiet && !sets.iter().any(needs_attention) => {}
+        sets if options.is_quiet
+            && sets.iter().all(|set| set.verdict == Readiness::Ready && !set.has_alarm(&audit.options)) => {}
         [set] => write_only_cluster(out, set, records, options)?,
         sets => write_clusters(out, sets, records, options)?,
     }
@@ -106,10 +107,6 @@ pub fn write_audit_with(
         }
         _ => out.headline("", &total),
     }
-}
-
-fn needs_attention(set: &BackupSet) -> bool {
-    set.verdict != Readiness::Ready || set.findings.iter().any(is_alarming_in_cluster)
 }
 
 /// Says how old the oldest archive of a set is at the time of the restore.
@@ -146,13 +143,13 @@ fn write_only_cluster(
     }
 
     // With `--fail-on warning`, the warnings can be the cause of the verdict, and must then be explained.
-    let of_severity = |severity| set.findings.iter().filter(move |finding| finding.severity == severity);
-    let has_warnings = of_severity(Severity::Warning).next().is_some();
-    let fails_on_warnings = set.verdict != Readiness::Ready && of_severity(Severity::Error).next().is_none();
+
+    let has_warnings = set.findings_of(Severity::Warning).next().is_some();
+    let fails_on_warnings = set.verdict != Readiness::Ready && set.findings_of(Severity::Error).next().is_none();
     let is_brief = options.is_brief(out);
     let omits_explanations = is_brief && has_warnings && !fails_on_warnings;
     if omits_explanations {
-        of_severity(Severity::Warning).try_for_each(|warning| write_message(out, warning))?;
+        set.findings_of(Severity::Warning).try_for_each(|warning| write_message(out, warning))?;
     } else {
         write_findings(out, set, Severity::Warning, &mut explained)?;
     }
@@ -207,8 +204,7 @@ fn write_ignored(out: &mut dyn TextWriter, audit: &Audit) -> io::Result<()> {
 /// Writes which archives could not be recognised, and what to do.
 fn write_unidentified(out: &mut dyn TextWriter, audit: &Audit, records: &[ArchiveRecord]) -> io::Result<()> {
     for record in audit.unidentified.iter().filter_map(|index| records.get(*index)) {
-        let finding = record.findings.iter().find(|finding| finding.severity == Severity::Error);
-        let reason = record.error.as_deref().or(finding.map(|finding| &*finding.message)).unwrap_or_default();
+        let reason = &record.failure().unwrap_or_default();
         let source = escaped(record.source.as_bytes());
         out.headline(&format!("  unidentified {source}: "), &escaped_message(reason))?;
     }
@@ -399,7 +395,7 @@ fn write_findings<'a>(
     severity: Severity,
     explained: &mut Explained<'a>,
 ) -> io::Result<()> {
-    for finding in set.findings.iter().filter(|finding| finding.severity == severity) {
+    for finding in set.findings_of(severity) {
         write_message(out, finding)?;
         let is_new = explained.insert((finding.why(), finding.fix()));
         if is_new {

@@ -16,6 +16,7 @@
 //! not know: `history.rs` keeps the backups whose paths were used again, and `catalog` keeps the members of archives.
 
 mod catalog;
+mod decay;
 mod encoding;
 mod gone;
 mod history;
@@ -33,13 +34,14 @@ use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
 use jiff::{SignedDuration, Timestamp};
 use serde::{Deserialize, Serialize};
-use veritar_core::hex;
+use veritar_core::{code, hex};
 use veritar_history::document::{ArchiveRecord, Overall, Unverified};
 use veritar_io::{ArchivePath, map_in_parallel};
 use veritar_verify::{FolderChecksums, VerifyOptions};
 
 use crate::error::AuditError;
 use crate::record::{AuditedArchive as _, without_secret_names};
+use decay::{IntactFile, IntactFiles, write_stamp};
 use history::{History, Identity, Sighting};
 use storage::{FirstError, Presence, ResultStorage};
 
@@ -83,6 +85,7 @@ pub struct Results {
     /// It is `None` if its directory does not exist and cannot be created.
     history: Option<History>,
     catalog: Option<Arc<Catalog>>,
+    intact_files: IntactFiles,
     /// Identifies this run in its entries.
     run: String,
     checksums: Arc<FolderChecksums>,
@@ -132,6 +135,9 @@ struct ResultEntry {
     /// Whether the report is a read error with which a merging run has already ended.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     is_reported: bool,
+    /// The last intact file at this path.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    intact: Option<IntactFile>,
 }
 
 /// The state of the stored entry for an archive.
@@ -183,7 +189,8 @@ impl Results {
         Ok(Self {
             storage,
             history,
-            catalog: catalog.ok().flatten().filter(|_| reading.inside.is_empty()),
+            catalog: catalog.ok().flatten().filter(|_| reading.inside.is_empty()).map(Arc::new),
+            intact_files: IntactFiles::default(),
             run: format!("{:016x}", RandomState::new().hash_one(std::process::id())),
             checksums,
             settings: inputs::settings(options, reading),
@@ -233,6 +240,10 @@ impl Results {
             // The entry is the only evidence of an earlier backup, so it must not be replaced.
             return Ok(Start::Now);
         }
+        let intact = match &stored {
+            Stored::Current(entry) | Stored::Outdated(_, Some(entry)) => entry.intact_file(archive, &version),
+            Stored::Nothing | Stored::Outdated(_, None) => None,
+        };
         let mut attempts = 0;
         if let Stored::Current(entry) = stored {
             if self.is_settled(&entry) {
@@ -253,6 +264,12 @@ impl Results {
             }
         }
 
+        // Each worker of a distributed audit would have to read all entries.
+        let intact = if self.role == Role::Alone {
+            self.intact_files.follow_rename(intact, archive, &self.storage)
+        } else {
+            intact
+        };
         let entry = ResultEntry {
             path: archive.absolute_name(),
             version,
@@ -264,6 +281,7 @@ impl Results {
             archive: None,
             has_history: true,
             is_reported: false,
+            intact,
         };
         self.claim(archive, entry, has_no_entry)
     }
@@ -293,19 +311,27 @@ impl Results {
         Ok(Start::Now)
     }
 
-    /// Stores the report on an archive, unless the archive changed during its verification.
-    pub fn store(&self, archive: &ArchivePath, report: &ArchiveRecord) {
-        self.see(archive, report);
-        let Some(mut entry) = self.started().remove(archive) else { return };
-        // This attempt has finished, so it does not count as a crash.
-        entry.attempts -= 1;
-        if self.version(archive).is_ok_and(|version| version == entry.version) {
-            entry.time = Timestamp::now();
-            let report = without_secret_names(report.clone());
-            entry.has_history = self.add_to_history(archive, &report);
-            entry.archive = Some(report);
+    /// Stores the report on an archive, unless the archive changed during its verification. If the archive has decayed
+    /// since an earlier audit, that is added to the report.
+    pub fn store(&self, archive: &ArchivePath, report: &mut ArchiveRecord) {
+        let started = self.started().remove(archive);
+        if let Some(mut entry) = started {
+            // This attempt has finished, so it does not count as a crash.
+            entry.attempts -= 1;
+            // The stamp is taken first, so that the version shows that it belongs to the verified bytes.
+            let stamp = write_stamp(archive);
+            if self.version(archive).is_ok_and(|version| version == entry.version) {
+                if self.inside.is_empty() {
+                    entry.intact = IntactFile::compare(entry.intact.take(), report, stamp).map(|file| file.at(archive));
+                }
+                entry.time = Timestamp::now();
+                let report = without_secret_names(report.clone());
+                entry.has_history = self.add_to_history(archive, &report);
+                entry.archive = Some(report);
+            }
+            self.write(archive, &entry);
         }
-        self.write(archive, &entry);
+        self.see(archive, report);
     }
 
     /// Withdraws this run's unfinished claims when it is interrupted, so that they do not count as crashes.
@@ -410,7 +436,9 @@ impl Results {
         let is_of_this_audit = self.role != Role::Alone && entry.age() < MAX_RUN;
         // An audit accepts an intact archive without rules, and reading it again would not make rules match.
         let verdict = if archive.lacks_only_rules() { Overall::Pass } else { archive.verdict };
+        let has_unread_sidecar = archive.findings.iter().any(|finding| finding.code == code::SOURCE_NOT_COMPARED.id);
         match verdict {
+            Overall::Pass if has_unread_sidecar => is_of_this_audit,
             // If the passphrase may have changed, an earlier pass does not show that it still opens the archive.
             Overall::Pass if is_encrypted && self.has_changing_secret => is_of_this_audit,
             Overall::Pass => true,
@@ -508,6 +536,18 @@ impl Results {
 }
 
 impl ResultEntry {
+    /// Returns the last intact file at the path. The entries of earlier releases only have its report.
+    fn intact_file(&self, archive: &ArchivePath, version: &str) -> Option<IntactFile> {
+        if self.intact.is_some() {
+            return self.intact.clone();
+        }
+        let report = self.archive.as_ref()?;
+        let modified = archive.modified().and_then(|time| Timestamp::try_from(time).ok());
+        let has_same_time = modified.map(Timestamp::as_second) == report.modified.map(Timestamp::as_second);
+        let stamp = if self.version == version || has_same_time { write_stamp(archive) } else { None };
+        IntactFile::of(report, self.time, stamp)
+    }
+
     /// Returns the age of the entry. It is an absolute value, because the clocks of two machines may differ.
     fn age(&self) -> SignedDuration {
         Timestamp::now().duration_since(self.time).abs()

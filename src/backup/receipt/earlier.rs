@@ -73,9 +73,5 @@ fn findings(receipt: &Receipt) -> impl Iterator<Item = &Finding> {
 }
 
 fn describe(finding: &Finding) -> String {
-    let message = escaped_message(&finding.message);
-    match finding.unnamed_member() {
-        Some(member) => format!("{}: {member}: {message}", finding.code),
-        None => format!("{}: {message}", finding.code),
-    }
+    format!("{}: {}", finding.code, escaped_message(&finding.summary()))
 }

@@ -39,6 +39,7 @@ pub(crate) fn run(args: &AuditArgs) -> Result<Exit, CliError> {
     let mut verifying = options::verify_options(&args.checks, &args.reading, args.at.as_deref())?;
     verifying.read.blobs = true;
     let mut auditing = audit_options(args, &verifying)?;
+    auditing.lowered = verifying.lowered_codes();
     let role = match args.partition {
         Some(partition) => Role::Share(partition),
         None if args.merge => Role::Merge,

@@ -11,7 +11,6 @@ use veritar_core::{escaped, escaped_path};
 use veritar_history::document::SeriesId;
 
 use crate::cli::args::keep::KeepArgs;
-use crate::cli::read::inspect::worse;
 use crate::cli::terminal::exit::{CliError, Exit};
 use crate::cli::terminal::output;
 
@@ -73,7 +72,7 @@ pub(crate) fn run(args: &PruneArgs) -> Result<Exit, CliError> {
         if history.receipts.is_empty() {
             let path = target.path();
             output::print_warning(&format!("no receipts in {}; check that the disk is mounted", escaped_path(&path)));
-            exit = worse(exit, Exit::Inconclusive);
+            exit = exit.worse(Exit::Inconclusive);
         }
 
         let mut selected: Vec<SeriesId> = history.series().into_iter().collect();
@@ -81,10 +80,10 @@ pub(crate) fn run(args: &PruneArgs) -> Result<Exit, CliError> {
         selected.retain(|series| args.series.is_empty() || args.series.contains(&series.name));
         for (series, result) in selected.iter().zip(pruner.prune_each(&selected)) {
             if !result.warnings.is_empty() {
-                exit = worse(exit, Exit::InputOutput);
+                exit = exit.worse(Exit::InputOutput);
             }
             if !result.damaged.is_empty() {
-                exit = worse(exit, Exit::Fail);
+                exit = exit.worse(Exit::Fail);
             }
             let mut out = output::standard();
             let written = show(&mut out, target, series, &result, args).and_then(|()| out.flush());

@@ -4,7 +4,6 @@ use std::io::{self, BufWriter};
 use std::sync::Arc;
 
 use clap::{Args as ClapArgs, ValueHint};
-use veritar_core::code::OnError;
 use veritar_io::ArchivePath;
 use veritar_rehearse::{Failure, VerifiedArchive, write_restore_script};
 use veritar_verify::Progress;
@@ -77,7 +76,7 @@ pub(crate) fn run(args: &RestoreScriptArgs) -> Result<Exit, CliError> {
         Err(Failure::InputOutput(message)) => Err(CliError::InputOutput(message)),
         Err(Failure::Finding(code, message)) => {
             output::print_error(&format!("{path}: {}: {message}", code.id));
-            Ok(if code.on_error == OnError::Fail { Exit::Fail } else { Exit::Inconclusive })
+            Ok(code.on_error.into())
         }
     }
 }

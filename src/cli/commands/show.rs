@@ -16,7 +16,6 @@ use crate::cli::args::results::{ResultsArgs, read_settings};
 use crate::cli::args::secrets::Secrets;
 use crate::cli::args::{ReadArgs, ReportFormat, SearchArgs, options};
 use crate::cli::read::batch::{Batch, for_each_archive};
-use crate::cli::read::inspect::worse;
 use crate::cli::read::restorable::{accepting_unknown_products, batch_of};
 use crate::cli::read::search;
 use crate::cli::read::stored::Stored;
@@ -81,13 +80,13 @@ pub(crate) fn run(args: &ShowArgs) -> Result<Exit, CliError> {
     for_each_archive(found.paths.clone(), threads, &args.reading.effort, None, describe, |path, described| {
         match described.map_err(CliError::from) {
             Ok(Some(archive)) => {
-                exit = worse(exit, archive.verdict().into());
+                exit = exit.worse(archive.verdict());
                 shown.push((path.clone(), archive));
             }
             Ok(None) => {}
             Err(error) => {
                 error.print();
-                exit = worse(exit, error.exit());
+                exit = exit.worse(error.exit());
             }
         }
         ControlFlow::Continue(())
@@ -134,13 +133,8 @@ impl Describer {
             return Ok(Some(shown));
         }
 
-        let outcomes =
-            self.batch.verify_one(path, entry.as_ref().map(|entry| entry.target()), threads, progress).outcomes?;
-        // With `--inside`, a problem of an outer archive comes first.
-        let Some(deciding) = outcomes.iter().find(|outcome| outcome.verdict != Verdict::Pass).or(outcomes.last())
-        else {
-            return Ok(None);
-        };
+        let verified = self.batch.verify_one(path, entry.as_ref().map(|entry| entry.target()), threads, progress);
+        let Some(deciding) = &verified.deciding()? else { return Ok(None) };
         match (deciding.verdict, &entry, overview) {
             (Verdict::Pass, _, Some((entry, settings))) => entry.store_overview(settings, deciding),
             (Verdict::Fail, Some(entry), _) => entry.forget_failed(),

@@ -112,7 +112,7 @@ pub(crate) fn run(args: &StatusArgs) -> Result<Exit, CliError> {
     }
     errors.iter().for_each(CliError::print);
     // An error in writing does not hide a failed verdict.
-    Ok(if errors.is_empty() || exit == Exit::Fail { exit } else { Exit::InputOutput })
+    Ok(if errors.is_empty() { exit } else { exit.worse(Exit::InputOutput) })
 }
 
 fn expectations(args: &StatusArgs) -> Expectations {

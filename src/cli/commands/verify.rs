@@ -47,7 +47,7 @@ Examples:
 
 #[derive(Debug, ClapArgs)]
 #[command(after_help = EXAMPLES)]
-#[command(mut_arg("quiet", |quiet| quiet.help("Print only the archives that do not pass")))]
+#[command(mut_arg("quiet", |quiet| quiet.help("Print only failures, and warnings about lost data")))]
 #[command(mut_arg("severity", |option| option.hide_short_help(false)))]
 // Only this command reads the setting. It must not weaken the check of a backup that veritar is about to publish.
 #[command(mut_arg("allow_unknown", |flag| flag.env("VERITAR_ALLOW_UNKNOWN").hide_env(true)))]
@@ -221,6 +221,7 @@ pub(crate) fn run(args: &Verify, typed: &[OsString]) -> Result<Exit, CliError> {
     let exclusions = Arc::clone(found.exclusions());
     let mut log = RunLog::new(reports, &args.reading.effort, args.verbose, is_single)
         .with_unchecked(found.other_files)
+        .with_severities_of(&options)
         .with_grouping(grouping)
         .with_accepting_command(accepting_command(typed));
     for (path, error) in found.errors {

@@ -2,9 +2,11 @@
 
 use veritar_io::ArchivePath;
 use veritar_report::ArchiveFile;
-use veritar_verify::{Archive, ArchiveDigests, ArchiveHasher, Error, HashAlgorithms, LegacyAlgorithms, ReadOptions};
+use veritar_verify::{
+    Archive, ArchiveDigests, ArchiveHasher, Error, FolderChecksums, HashAlgorithms, LegacyAlgorithms, ReadOptions,
+    Record, sidecar_records,
+};
 
-use super::inspect;
 use crate::cli::args::options;
 use crate::cli::terminal::exit::CliError;
 
@@ -37,6 +39,15 @@ impl ArchiveFiles {
         self.0.iter().all(ArchivePath::can_be_read_again)
     }
 
+    /// Reads the digests next to an archive of one file, and the signatures by `certificates`. Only a repair and a
+    /// stored list need this, because they do not read the archive in the usual way.
+    pub(crate) fn records(&self, certificates: &[Vec<u8>]) -> Vec<Record> {
+        match self.paths() {
+            [only] => sidecar_records(only, certificates, &FolderChecksums::default()),
+            _ => Vec::new(),
+        }
+    }
+
     pub(crate) fn open(&self, options: &ReadOptions) -> Archive {
         self.open_each(options, |file| file)
     }
@@ -62,7 +73,7 @@ impl ArchiveFiles {
 
     fn open_each(&self, options: &ReadOptions, mut prepare: impl FnMut(Archive) -> Archive) -> Archive {
         match self.paths() {
-            [only] => prepare(inspect::with_signatures(only, options)),
+            [only] => prepare(Archive::of(only)),
             paths => Archive::of_volumes(paths.iter().map(Archive::of_file).map(prepare).collect(), options),
         }
     }

@@ -173,19 +173,21 @@ impl AuditRun {
         let entry = self.results.as_ref().and_then(|results| results.catalog()?.entry(archive));
         let list = entry.as_ref().map(CatalogEntry::target).or_else(|| self.held_lists.target(archive));
         let verified = self.batch.verify_one(archive, list, threads, progress);
-        let report = match verified.outcomes.map(|mut outcomes| outcomes.pop()) {
+        let time = verified.time;
+        let report = match verified.deciding() {
             Ok(Some(outcome)) => ArchiveReport::Outcome(Box::new(outcome)),
             Ok(None) => ArchiveReport::Unreadable { source: archive.name(), message: "nothing was read".to_owned() },
             Err(error) => ArchiveReport::Unreadable { source: archive.name(), message: error.to_string() },
         };
-        let record = archive_record(&report, Some(verified.time));
+        let mut record = archive_record(&report, Some(time));
         if let Some(results) = &self.results {
-            results.store(archive, &record);
+            results.store(archive, &mut record);
         }
         if let (Some(entry), ArchiveReport::Outcome(verification)) = (&entry, &report) {
             let is_intact = record.verdict == Overall::Pass || record.lacks_only_rules();
             match &self.overview {
                 Some(settings) if is_intact => entry.store_overview(settings, verification),
+                _ if record.last_intact.is_some() => entry.forget(),
                 _ if record.verdict == Overall::Fail => entry.forget_failed(),
                 _ => {}
             }

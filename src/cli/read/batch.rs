@@ -12,8 +12,8 @@ use std::time::{Duration, Instant};
 
 use veritar_io::ArchivePath;
 use veritar_verify::{
-    Archive, Error, Exclusions, FolderChecksums, ListTarget, Progress, SurveyRequest, Verification, VerifyOptions,
-    verify_inside,
+    Archive, Error, Exclusions, FolderChecksums, ListTarget, Progress, SurveyRequest, Verdict, Verification,
+    VerifyOptions, verify_inside,
 };
 
 use crate::cli::args::RunArgs;
@@ -56,6 +56,17 @@ pub(crate) struct Verified {
     pub(crate) outcomes: Result<Vec<Verification>, Error>,
     /// How long the verification took.
     pub(crate) time: Duration,
+}
+
+impl Verified {
+    /// Returns the result that stands for the file. With `--inside`, a problem of an outer archive comes first.
+    pub(crate) fn deciding(self) -> Result<Option<Verification>, Error> {
+        let mut outcomes = self.outcomes?;
+        if let Some(position) = outcomes.iter().position(|outcome| outcome.verdict != Verdict::Pass) {
+            outcomes.truncate(position + 1);
+        }
+        Ok(outcomes.pop())
+    }
 }
 
 impl Batch {

@@ -4,7 +4,7 @@ use std::sync::Arc;
 
 use veritar_archive::{MemberAction, Sink};
 use veritar_core::{Charset, CharsetGuesser, Entry, SecretProvider, escaped};
-use veritar_verify::{Archive, ReadOptions};
+use veritar_verify::{Archive, ReadOptions, Reliance};
 
 use super::inspect;
 use crate::cli::args::CharsetArgs;
@@ -88,5 +88,5 @@ pub(crate) fn read_ahead(
     }
 
     let options = ReadOptions { progress: Arc::default(), ..options.clone() };
-    inspect::read(archive, inside, &options, secrets, |_| Until(is_done), |_| Ok(())).map(drop)
+    inspect::read(archive, Reliance::Names, inside, &options, secrets, |_| Until(is_done), |_| Ok(())).map(drop)
 }

@@ -8,16 +8,12 @@ use std::collections::HashMap;
 
 use veritar_archive::Sink;
 use veritar_core::code::{self, OnError, Severity};
-use veritar_core::{Finding, SecretProvider, escaped, escaped_message};
-use veritar_io::ArchivePath;
+use veritar_core::{ArchiveCondition, Finding, SecretProvider, escaped, escaped_message};
 use veritar_report::escape_workflow_commands;
-use veritar_verify::{
-    Archive, ArchiveReader, OuterArchive, OuterArchives, ReadOptions, ReadOutcome, Settled, detached_signatures,
-    share_protection,
-};
+use veritar_verify::{Archive, ArchiveReader, Inspection, OuterArchive, ReadOptions, ReadOutcome, Reliance, Settled};
 
 use crate::cli::args::{self, options};
-use crate::cli::terminal::exit::{CliError, Exit};
+use crate::cli::terminal::exit::CliError;
 use crate::cli::terminal::output;
 use crate::cli::terminal::progress::{Bar, BatchProgress};
 
@@ -30,8 +26,8 @@ pub(crate) enum ArchiveCount {
 
 /// An archive that has been read, after the findings about its outer archives were reported.
 pub(crate) struct Inspected<T> {
-    /// The exit code for the outer archives.
-    pub(crate) outer_exit: Exit,
+    /// The worst condition of the outer archives.
+    pub(crate) outer: ArchiveCondition,
     /// The innermost archive, or `None` if it could not be reached or an outer archive cannot be trusted.
     pub(crate) archive: Option<Settled<T>>,
     /// Whether messages can be about one archive or several, including the outer ones.
@@ -39,15 +35,13 @@ pub(crate) struct Inspected<T> {
 }
 
 /// An archive that has been read, before anything about it or its outer archives is reported.
-pub(crate) struct Unreported<T> {
-    outer: Vec<OuterArchive>,
-    innermost: Option<Result<Settled<T>, CliError>>,
-}
+pub(crate) struct Unreported<T>(Inspection<T, CliError>);
 
 /// Reads `archive`, or the nested archive that `--inside` names. `new_sink` creates the sink that receives the members.
 /// After the last member, `finish` turns the sink into the result.
 pub(crate) fn inspect<S: Sink, T>(
     archive: Archive,
+    reliance: Reliance,
     typed: &args::ReadArgs,
     options: &ReadOptions,
     secrets: &mut dyn SecretProvider,
@@ -55,7 +49,7 @@ pub(crate) fn inspect<S: Sink, T>(
     finish: impl FnOnce(S) -> Result<T, CliError>,
 ) -> Result<Inspected<T>, CliError> {
     let _bar = progress_bar(&archive, typed, options);
-    read(archive, &options::inside(typed), options, secrets, new_sink, finish)?.report(ArchiveCount::One)
+    read(archive, reliance, &options::inside(typed), options, secrets, new_sink, finish)?.report(ArchiveCount::One)
 }
 
 /// Shows the progress of reading `archive` until the result is dropped.
@@ -63,48 +57,40 @@ pub(crate) fn progress_bar(archive: &Archive, typed: &args::ReadArgs, options: &
     Bar::start(typed.effort.shows_progress(), archive.name(), &BatchProgress::of(&options.progress))
 }
 
-/// Opens the archive at `path`. If there are trusted certificates, its detached signatures are checked as well.
-pub(crate) fn with_signatures(path: &ArchivePath, options: &ReadOptions) -> Archive {
-    add_signatures(Archive::of(path), path, options)
-}
-
-/// Like [`with_signatures`], for an `archive` that has already been opened at `path`.
-pub(crate) fn add_signatures(archive: Archive, path: &ArchivePath, options: &ReadOptions) -> Archive {
-    let certificates = &options.trust.certificates;
-    let signatures = if certificates.is_empty() { Vec::new() } else { detached_signatures(path, certificates) };
-    archive.compared_with(signatures)
-}
-
 /// Like [`inspect`], but shows no progress bar and prints no findings.
 pub(crate) fn read<S: Sink, T>(
     archive: Archive,
+    reliance: Reliance,
     inside: &[Vec<u8>],
     options: &ReadOptions,
     secrets: &mut dyn SecretProvider,
     new_sink: impl FnOnce(&ArchiveReader) -> S,
     finish: impl FnOnce(S) -> Result<T, CliError>,
 ) -> Result<Unreported<T>, CliError> {
-    let (innermost, outer) = OuterArchives::open(archive, inside, options, false, secrets)?;
-    let mut innermost = innermost.map(|archive| -> Result<_, CliError> {
+    read_with(archive, reliance, inside, options, secrets, |archive, secrets| {
         let reader = ArchiveReader::open(archive, options, secrets)?;
         let sink = new_sink(&reader);
         reader.read(sink, finish)
-    });
-    // If the output has been closed, there is no point in reading the rest of the outer archives.
-    if let Some(Err(CliError::ClosedPipe)) = innermost {
-        return Err(CliError::ClosedPipe);
-    }
-    let mut outer = outer.finish()?;
-    if let Some(Ok(innermost)) = &mut innermost {
-        share_protection(&mut outer, &mut innermost.outcome);
-    }
-    Ok(Unreported { outer, innermost })
+    })
+}
+
+/// Like [`read`], but the caller reads the innermost archive.
+pub(crate) fn read_with<T>(
+    archive: Archive,
+    reliance: Reliance,
+    inside: &[Vec<u8>],
+    options: &ReadOptions,
+    secrets: &mut dyn SecretProvider,
+    read: impl FnOnce(Archive, &mut dyn SecretProvider) -> Result<Settled<T>, CliError>,
+) -> Result<Unreported<T>, CliError> {
+    let is_final = |error: &CliError| matches!(error, CliError::ClosedPipe);
+    veritar_verify::inspect(archive, reliance, inside, options, secrets, read, is_final).map(Unreported)
 }
 
 impl<T> From<Settled<T>> for Unreported<T> {
     /// Wraps the result of replaying a stored list.
     fn from(archive: Settled<T>) -> Self {
-        Self { outer: Vec::new(), innermost: Some(Ok(archive)) }
+        Self(Inspection { outer: Vec::new(), innermost: Some(Ok(archive)) })
     }
 }
 
@@ -113,21 +99,21 @@ impl<T> Unreported<T> {
     ///
     /// A command that reads several archives has not shown any content yet, so it needs no warning about forged output.
     pub(crate) fn report(self, command_reads: ArchiveCount) -> Result<Inspected<T>, CliError> {
-        let count = if self.outer.is_empty() { command_reads } else { ArchiveCount::Several };
-        let mut outer_exit = Exit::Pass;
-        for OuterArchive { result, .. } in self.outer {
+        let count = if self.0.outer.is_empty() { command_reads } else { ArchiveCount::Several };
+        let mut outer = ArchiveCondition::Intact;
+        for OuterArchive { result, .. } in self.0.outer {
             let (outcome, content) = result.into_parts();
             if command_reads == ArchiveCount::One {
                 warn_if_untrusted(&outcome);
             }
             report(&outcome, ArchiveCount::Several);
-            outer_exit = worse(outer_exit, exit(outcome.all_findings()));
+            outer = outer.max(outcome.condition());
             let is_inner_archive_read = content.is_some_and(|content| content.is_member_read);
             if !is_inner_archive_read {
-                return Ok(Inspected { outer_exit, archive: None, count });
+                return Ok(Inspected { outer, archive: None, count });
             }
         }
-        Ok(Inspected { outer_exit, archive: self.innermost.transpose()?, count })
+        Ok(Inspected { outer, archive: self.0.innermost.transpose()?, count })
     }
 }
 
@@ -137,15 +123,20 @@ impl<T> Inspected<T> {
         if count == ArchiveCount::Several { Self { count, ..self } } else { self }
     }
 
+    /// Returns the worst condition of the archive and those around it.
+    pub(crate) fn condition(&self) -> ArchiveCondition {
+        self.outer.max(self.archive.as_ref().map(|archive| archive.outcome.condition()).unwrap_or_default())
+    }
+
     /// Returns the findings about the innermost archive.
     pub(crate) fn findings(&self) -> Vec<Finding> {
         self.archive.iter().flat_map(|archive| archive.outcome.all_findings()).cloned().collect()
     }
 
-    /// Reports the findings about the archive. Returns the exit code and the result of the sink.
+    /// Reports the findings about the archive. Returns its condition and the result of the sink.
     ///
-    /// The exit code also covers the outer archives. The result is `None` if the archive is unreadable or forged.
-    pub(crate) fn conclude(self) -> (Exit, Option<T>) {
+    /// The condition also covers the outer archives. The result is `None` if the archive is unreadable or forged.
+    pub(crate) fn conclude(self) -> (ArchiveCondition, Option<T>) {
         if let Some(archive) = &self.archive {
             warn_if_untrusted(&archive.outcome);
         }
@@ -154,22 +145,22 @@ impl<T> Inspected<T> {
 
     /// Like [`Self::conclude`], for commands that have not shown any content and so need no warning about forged
     /// output.
-    pub(crate) fn result(self) -> (Exit, Option<T>) {
-        let Some(archive) = self.archive else { return (self.outer_exit, None) };
+    pub(crate) fn result(self) -> (ArchiveCondition, Option<T>) {
+        let Some(archive) = self.archive else { return (self.outer, None) };
         let (outcome, value) = archive.into_parts();
         report(&outcome, self.count);
-        (worse(self.outer_exit, exit(outcome.all_findings())), value)
+        (self.outer.max(outcome.condition()), value)
     }
 
     /// Like [`Self::result`], but reports a truncation only for the outermost layer that it affects.
-    pub(crate) fn brief_result(self) -> (Exit, Option<T>) {
-        let Some(archive) = self.archive else { return (self.outer_exit, None) };
+    pub(crate) fn brief_result(self) -> (ArchiveCondition, Option<T>) {
+        let Some(archive) = self.archive else { return (self.outer, None) };
         let (outcome, value) = archive.into_parts();
         let truncations = outcome.all_findings().filter(|finding| is_truncation(finding));
         let outermost = truncations.map(|finding| finding.location.depth).min();
         let is_shown = |finding: &&Finding| !is_truncation(finding) || Some(finding.location.depth) == outermost;
         report_findings(outcome.all_findings().filter(is_shown), &message_prefix(&outcome, self.count));
-        (worse(self.outer_exit, exit(outcome.all_findings())), value)
+        (self.outer.max(outcome.condition()), value)
     }
 }
 
@@ -219,10 +210,11 @@ pub(crate) fn report_findings<'a>(findings: impl Iterator<Item = &'a Finding>, p
         }
     }
 
+    printed.sort_by_cached_key(|(finding, _)| finding.precedence());
     for (finding, count) in printed {
         let others = if count > 1 { " and elsewhere" } else { "" };
         let offset = finding.location.offset.map_or_else(String::new, |offset| format!(" at byte {offset}"));
-        let message = format!("{prefix}{}{offset}{others}: {}", finding.code.id, escaped_message(&finding.message));
+        let message = format!("{prefix}{}{offset}{others}: {}", finding.code.id, escaped_message(&finding.summary()));
         let message = escape_workflow_commands(message);
         match finding.severity {
             Severity::Error if finding.code.on_error == OnError::Inconclusive => {
@@ -233,30 +225,4 @@ pub(crate) fn report_findings<'a>(findings: impl Iterator<Item = &'a Finding>, p
             Severity::Info => {}
         }
     }
-}
-
-/// Returns the exit code for these findings.
-pub(crate) fn exit<'a>(findings: impl Iterator<Item = &'a Finding>) -> Exit {
-    let mut exit = Exit::Pass;
-    for finding in findings.filter(|finding| finding.severity == Severity::Error) {
-        let finding_exit = match finding.code.on_error {
-            OnError::Fail => Exit::Fail,
-            OnError::Inconclusive => Exit::Inconclusive,
-        };
-        exit = worse(exit, finding_exit);
-    }
-    exit
-}
-
-/// Returns the exit code that takes precedence.
-pub(crate) fn worse(first: Exit, second: Exit) -> Exit {
-    let rank = |exit: Exit| match exit {
-        Exit::Pass => 0,
-        Exit::Inconclusive => 1,
-        Exit::InputOutput => 2,
-        Exit::Usage => 3,
-        Exit::Fail => 4,
-        Exit::Signal(_) => 5,
-    };
-    if rank(second) > rank(first) { second } else { first }
 }

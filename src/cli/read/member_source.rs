@@ -3,16 +3,15 @@
 use std::io::{self, BufRead, BufReader, Cursor, Read};
 use std::ops::ControlFlow;
 
-use veritar_core::{Entry, KnownSecrets, Limits, TextReader, decode_text, escaped, to_usize};
+use veritar_core::{ArchiveCondition, Entry, KnownSecrets, Limits, TextReader, decode_text, escaped, to_usize};
 use veritar_envelope::{TrustPolicy, Unwrapped, open_layers};
 use veritar_io::{ArchivePath, MemorySource};
 use veritar_report::is_json_listing;
 use veritar_verify::{
-    Archive, Digests, Error, ListedOrigin, ListingError, ReadOptions, is_jsonl, is_other_listing,
+    Archive, Digests, Error, ListedOrigin, ListingError, ReadOptions, has_archive_suffix, is_jsonl, is_other_listing,
     is_reformatted_listing, read_jsonl, read_jsonl_of_several,
 };
 
-use super::inspect;
 use crate::cli::terminal::exit::CliError;
 use crate::cli::terminal::output;
 
@@ -70,7 +69,7 @@ impl<'a> MemberSource<'a> {
                 "{path} is a listing whose members are not on one line each; convert it with `jq -c .`, or an array with \
                  `jq -c '.[]'`"
             )));
-        } else if text.trim_ascii_start().starts_with(b"{") {
+        } else if text.trim_ascii_start().starts_with(b"{") && !path.file_name().is_some_and(has_archive_suffix) {
             SourceKind::Json
         } else {
             SourceKind::Archive
@@ -96,12 +95,12 @@ impl<'a> MemberSource<'a> {
         ));
     }
 
-    pub(crate) fn into_archive(self, options: &ReadOptions) -> Archive {
+    pub(crate) fn into_archive(self) -> Archive {
         // A file is opened again, because its own source is faster than a plain reader.
         if self.path.can_be_read_again() {
-            return inspect::with_signatures(self.path, options);
+            return Archive::of(self.path);
         }
-        inspect::add_signatures(Archive::from_reader(&self.path.name(), self.content), self.path, options)
+        Archive::from_reader(&self.path.name(), self.content)
     }
 
     pub(crate) fn into_listing(self) -> SavedListing {
@@ -143,8 +142,12 @@ pub(crate) struct SavedListing {
 }
 
 impl SavedListing {
-    /// Passes each member with its digests to `receive`, until that returns `Break`.
-    pub(crate) fn read(self, receive: impl FnMut(&Entry<'_>, Digests) -> ControlFlow<()>) -> Result<(), CliError> {
+    /// Passes each member with its digests to `receive`, until that returns `Break`. Returns the condition that the
+    /// archive had when it was listed.
+    pub(crate) fn read(
+        self,
+        receive: impl FnMut(&Entry<'_>, Digests) -> ControlFlow<()>,
+    ) -> Result<ArchiveCondition, CliError> {
         read_jsonl(self.lines, receive).map_err(|error| listing_error(self.name, error))
     }
 
@@ -161,5 +164,13 @@ fn listing_error(name: String, error: ListingError) -> CliError {
     match error {
         ListingError::Input(error) => Error::Input { archive: name, error }.into(),
         ListingError::Line { .. } => CliError::Usage(format!("{}: {error}", escaped(name.as_bytes()))),
+    }
+}
+
+/// Warns if the saved listing that goes by `name` is not that of an intact archive.
+pub(crate) fn warn_about_listed_archive(name: &str, condition: ArchiveCondition) {
+    if condition != ArchiveCondition::Intact {
+        let (name, predicate) = (escaped(name.as_bytes()), condition.predicate());
+        output::print_warning(&format!("{name}: the listing may be incomplete, because its archive {predicate}"));
     }
 }

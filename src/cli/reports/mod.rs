@@ -1,6 +1,7 @@
 //! Writes verdicts in the formats that `--format` and `--report` name.
 
 mod html_series;
+mod quiet_warnings;
 pub(crate) mod report_file;
 pub(crate) mod rows;
 pub(crate) mod run_log;

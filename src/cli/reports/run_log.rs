@@ -21,8 +21,10 @@ use veritar_report::{
     write_archive_lines, write_html, write_json, write_json_pretty, write_step_for_unknown, write_summary_line,
     write_text,
 };
+use veritar_verify::VerifyOptions;
 
 use super::html_series::SeriesOfArchives;
+use super::quiet_warnings::QuietWarnings;
 use super::spool::Spool;
 use super::{Reports, current_directory, pipeline_writer, write_evidence};
 use crate::cli::args::{RunArgs, VerdictFormat};
@@ -34,6 +36,7 @@ pub(crate) struct RunLog<'a> {
     reports: Reports<'a>,
     verbose: bool,
     quiet: bool,
+    quiet_warnings: QuietWarnings,
     started: Timestamp,
     summary: Summary,
     /// If the command line names only one archive, this holds its report and those of its outer archives. They are
@@ -64,6 +67,7 @@ impl<'a> RunLog<'a> {
             reports,
             verbose,
             quiet: typed.quiet,
+            quiet_warnings: QuietWarnings::default(),
             started: Timestamp::now(),
             summary: Summary::default(),
             single: is_single.then(Vec::new),
@@ -77,6 +81,11 @@ impl<'a> RunLog<'a> {
             unchecked: Vec::new(),
             accepting_command: None,
         }
+    }
+
+    /// Keeps the errors that `options` turn into warnings out of a quiet run.
+    pub(crate) fn with_severities_of(self, options: &VerifyOptions) -> Self {
+        Self { quiet_warnings: QuietWarnings::new(options.lowered_codes()), ..self }
     }
 
     /// Adds the names of files in the directories that were not checked.
@@ -101,6 +110,12 @@ impl<'a> RunLog<'a> {
         let verbose = self.verbose;
         self.summary.add(report.source(), verdict);
         self.summary.add_findings(&report);
+        if self.quiet
+            && self.reports.format == VerdictFormat::Text
+            && let ArchiveReport::Outcome(verified) = &report
+        {
+            self.quiet_warnings.add(verified);
+        }
         let line = || -> io::Result<Vec<u8>> {
             let mut line = Vec::new();
             write_json(&mut line, &archive_record(&report, time))?;
@@ -147,6 +162,7 @@ impl<'a> RunLog<'a> {
 
     /// Writes the summary and all reports. `exit` maps the overall verdict to an exit code.
     pub(crate) fn finish(mut self, unverified_count: usize, exit: impl FnOnce(Overall) -> Exit) -> Exit {
+        self.quiet_warnings.print();
         self.summary.unverified = unverified_count;
         let overall = self.summary.overall();
         let is_printed_by_add = self.quiet && self.single.is_some();

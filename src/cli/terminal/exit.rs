@@ -18,10 +18,12 @@ use std::{fmt, io};
 
 use veritar_audit::AuditError;
 use veritar_backup::PublishError;
-use veritar_core::escaped_message;
+use veritar_core::code::OnError;
+use veritar_core::{ArchiveCondition, Finding, escaped_message};
 use veritar_history::document::Overall;
+use veritar_report::{Completeness, DiffResult};
 use veritar_rule::RuleErrors;
-use veritar_verify::Error;
+use veritar_verify::{Certainty, Error};
 
 use super::output;
 use super::url_secrets::without_url_secrets;
@@ -56,6 +58,32 @@ impl Exit {
         }
     }
 
+    /// Returns the code for these findings.
+    pub(crate) fn of<'a>(findings: impl IntoIterator<Item = &'a Finding>) -> Self {
+        ArchiveCondition::of(findings).into()
+    }
+
+    /// Returns the code that takes precedence.
+    #[must_use]
+    pub(crate) fn worse(self, other: impl Into<Self>) -> Self {
+        let rank = |exit: Self| match exit {
+            Self::Pass => 0,
+            Self::Inconclusive => 1,
+            Self::InputOutput => 2,
+            Self::Usage => 3,
+            Self::Fail => 4,
+            Self::Signal(_) => 5,
+        };
+        let other = other.into();
+        if rank(other) > rank(self) { other } else { self }
+    }
+
+    /// Returns the code if a wanted member was not found. That is only certain if everything could be read.
+    #[must_use]
+    pub(crate) fn or_not_found(self) -> Self {
+        if self == Self::Pass { Self::Fail } else { self }
+    }
+
     /// Returns the verdict that the code stands for.
     pub(crate) fn verdict(self) -> Overall {
         match self {
@@ -80,6 +108,55 @@ impl From<Overall> for Exit {
             Overall::Fail => Self::Fail,
             Overall::Inconclusive => Self::Inconclusive,
             Overall::Error => Self::InputOutput,
+        }
+    }
+}
+
+impl From<ArchiveCondition> for Exit {
+    fn from(condition: ArchiveCondition) -> Self {
+        match condition {
+            ArchiveCondition::Intact | ArchiveCondition::PossiblyDamaged => Self::Pass,
+            ArchiveCondition::Unchecked => Self::Inconclusive,
+            ArchiveCondition::Failed | ArchiveCondition::Damaged => Self::Fail,
+        }
+    }
+}
+
+impl From<Certainty> for Exit {
+    fn from(certainty: Certainty) -> Self {
+        match certainty {
+            Certainty::Proved => Self::Pass,
+            Certainty::Probable => Self::Inconclusive,
+            Certainty::Partial => Self::Fail,
+        }
+    }
+}
+
+impl From<DiffResult> for Exit {
+    fn from(result: DiffResult) -> Self {
+        match result {
+            DiffResult::Same => Self::Pass,
+            DiffResult::Undecided => Self::Inconclusive,
+            DiffResult::Different => Self::Fail,
+        }
+    }
+}
+
+impl From<Completeness> for Exit {
+    fn from(result: Completeness) -> Self {
+        match result {
+            Completeness::Complete => Self::Pass,
+            Completeness::Undecided => Self::Inconclusive,
+            Completeness::Incomplete => Self::Fail,
+        }
+    }
+}
+
+impl From<OnError> for Exit {
+    fn from(effect: OnError) -> Self {
+        match effect {
+            OnError::Inconclusive => Self::Inconclusive,
+            OnError::Fail => Self::Fail,
         }
     }
 }

@@ -38,6 +38,8 @@ pub struct ListedFile {
     pub name: Vec<u8>,
     /// The algorithm and the digest, or `None` if the algorithm is not supported.
     pub digest: Option<(ChecksumAlgorithm, Vec<u8>)>,
+    /// Whether only the length of the digest suggests its algorithm.
+    pub is_algorithm_assumed: bool,
 }
 
 /// Reads a checksum file line by line.
@@ -105,7 +107,7 @@ impl ChecksumLines {
         let algorithm = if algorithm.is_empty() { None } else { Some(&*algorithm) };
         let Some(digest) = parse_digest(algorithm, &digits) else { return ChecksumLine::Invalid };
         let name = path.unwrap_or_default().trim_ascii_end().to_vec();
-        ChecksumLine::File(ListedFile { name, digest: digest.supported() })
+        ChecksumLine::File(digest.of_file(name))
     }
 
     /// Parses a line of a `Format-List` entry: `Algorithm : SHA256`, `Hash : DIGEST` or `Path : C:\name`. A long path
@@ -170,22 +172,26 @@ fn parse_unix_line(line: &[u8]) -> Option<ListedFile> {
     };
     let (name, digest) = parse_untagged(line).or_else(|| parse_tagged(line))?;
     let name = if is_escaped { unescape(name) } else { name.to_vec() };
-    Some(ListedFile { name, digest: digest.supported() })
+    Some(digest.of_file(name))
 }
 
 /// A well-formed digest in a checksum file.
 enum ListedDigest {
     Supported(ChecksumAlgorithm, Vec<u8>),
+    /// The line names no algorithm, and this one has digests of that length.
+    Assumed(ChecksumAlgorithm, Vec<u8>),
     /// The line names an algorithm that veritar does not implement.
     Unsupported,
 }
 
 impl ListedDigest {
-    fn supported(self) -> Option<(ChecksumAlgorithm, Vec<u8>)> {
-        match self {
-            Self::Supported(algorithm, digest) => Some((algorithm, digest)),
+    fn of_file(self, name: Vec<u8>) -> ListedFile {
+        let is_algorithm_assumed = matches!(self, Self::Assumed(..));
+        let digest = match self {
+            Self::Supported(algorithm, digest) | Self::Assumed(algorithm, digest) => Some((algorithm, digest)),
             Self::Unsupported => None,
-        }
+        };
+        ListedFile { name, digest, is_algorithm_assumed }
     }
 }
 
@@ -195,7 +201,7 @@ fn parse_digest(algorithm_name: Option<&[u8]>, digits: &[u8]) -> Option<ListedDi
     let digest = bytes_from_hex(digits).filter(|digest| !digest.is_empty())?;
     let Some(name) = algorithm_name else {
         let algorithm = ChecksumAlgorithm::from_length(&digest)?;
-        return Some(ListedDigest::Supported(algorithm, digest));
+        return Some(ListedDigest::Assumed(algorithm, digest));
     };
     match ChecksumAlgorithm::from_name(std::str::from_utf8(name).ok()?) {
         Some(algorithm) if algorithm.digest_bytes() == digest.len() => Some(ListedDigest::Supported(algorithm, digest)),
@@ -267,7 +273,7 @@ fn parse_table_row(line: &[u8]) -> Option<ListedFile> {
     } else {
         (None, first_word.strip_suffix(b":").unwrap_or(first_word))
     };
-    Some(ListedFile { name: name.to_vec(), digest: parse_digest(algorithm, digits)?.supported() })
+    Some(parse_digest(algorithm, digits)?.of_file(name.to_vec()))
 }
 
 fn is_algorithm(word: &[u8]) -> bool {
@@ -303,7 +309,7 @@ fn parse_csv_row(line: &[u8]) -> Option<ListedFile> {
     let name = likeliest_name(&name_candidates).unwrap_or_default();
     let name = name.strip_prefix(b"*").unwrap_or(name);
     let digest = parse_digest(algorithm, fields.get(digest_column)?)?;
-    Some(ListedFile { name: name.to_vec(), digest: digest.supported() })
+    Some(digest.of_file(name.to_vec()))
 }
 
 /// Picks the file name among fields that may also hold a size or a date.

@@ -15,4 +15,7 @@ mod suffixes;
 pub use calendar::{is_english_month, is_english_weekday, month_names, weekday_names};
 pub use dates::{has_day_date, has_month_date, is_date_number, is_year, year_start};
 pub use directories::{DirectoryRole, directory_role, name_words};
-pub use suffixes::{SuffixReader, SuffixRole, last_suffix_role, split_known_suffix, suffix_role, without_suffixes};
+pub use suffixes::{
+    SuffixReader, SuffixRole, last_suffix_role, split_known_suffix, suffix_role, without_download_suffix,
+    without_suffixes,
+};

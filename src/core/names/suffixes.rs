@@ -78,7 +78,7 @@ impl SuffixRole {
 /// it, so that a new row cannot change those results.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum SuffixReader {
-    /// Decides which files are backups, and which members must have which content.
+    /// Names the decoded content of files and members. Their expected content follows from all suffixes of layers.
     Classifier,
     /// Groups backups into series.
     Series,
@@ -199,6 +199,15 @@ pub fn without_suffixes(name: &str, is_removed: impl Fn(SuffixRole) -> bool) -> 
         stem = rest;
     }
     stem
+}
+
+/// Returns the path that an unfinished download will get, or `None` if `path` does not suggest one.
+#[must_use]
+pub fn without_download_suffix(path: &[u8]) -> Option<&[u8]> {
+    const SUFFIXES: [&str; 8] =
+        [".part", ".partial", ".crdownload", ".download", ".filepart", ".incomplete", ".tmp", ".!qB"];
+    let is_of_apt = crate::path::parent_path(path).ends_with(b"/partial");
+    SUFFIXES.iter().find_map(|suffix| path.strip_suffix(suffix.as_bytes())).or(is_of_apt.then_some(path))
 }
 
 #[cfg(test)]

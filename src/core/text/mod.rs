@@ -321,6 +321,9 @@ pub fn parse_duration(text: &str) -> Option<Duration> {
     (!duration.is_zero()).then_some(duration)
 }
 
+/// A text with more lines is data, such as an export, and not the message or usage text of a program.
+pub const MAX_MESSAGE_LINES: usize = 199;
+
 #[cfg(test)]
 mod tests {
     use super::*;

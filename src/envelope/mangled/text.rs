@@ -5,7 +5,7 @@
 
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD_NO_PAD;
-use veritar_core::{before_secret, code, escaped};
+use veritar_core::{MAX_MESSAGE_LINES, before_secret, code, escaped};
 
 use super::{BLOCK_BYTES, Cause, Format, IsHeader, archive_format, find_headers, other_formats, sniff};
 
@@ -194,7 +194,7 @@ pub(super) fn diagnose_message(head: &[u8]) -> Option<Cause> {
     // A line that ends with a semicolon suggests SQL statements, which may be a real dump from a person or an unknown
     // program.
     let has_statement = text.lines().any(|line| line.trim_end().ends_with(';'));
-    if !is_message || has_statement || text.contains(is_control) {
+    if !is_message || has_statement || text.lines().count() > MAX_MESSAGE_LINES || text.contains(is_control) {
         return None;
     }
     let message = format!(

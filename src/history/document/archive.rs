@@ -11,6 +11,7 @@ use jiff::Timestamp;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 use veritar_core::code::{self, Code, Severity};
+use veritar_core::{FindingKind, Precedence, with_member};
 
 use super::{ChainPosition, Database, Overall, RegistryBlobs, SeriesJob, TextOrBytes};
 use crate::backup_time::BackupTime;
@@ -101,6 +102,10 @@ pub struct ArchiveRecord {
     #[serde(skip_serializing_if = "Option::is_none")]
     #[schemars(with = "Option<String>")]
     pub verified: Option<Timestamp>,
+    /// When an audit last found the archive intact (RFC 3339). Only present if it has been damaged since.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    #[schemars(with = "Option<String>")]
+    pub last_intact: Option<Timestamp>,
     /// The last rehearsal of the archive that passed or failed. Only audits have this field.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub rehearsed: Option<LastRehearsal>,
@@ -123,6 +128,20 @@ pub struct ArchiveRecord {
 }
 
 impl ArchiveRecord {
+    /// Returns the errors and warnings, the most serious first.
+    pub fn problems(&self) -> impl Iterator<Item = &Finding> {
+        let mut problems: Vec<&Finding> =
+            self.findings.iter().filter(|finding| finding.severity > Severity::Info).collect();
+        problems.sort_by_cached_key(|finding| finding.precedence());
+        problems.into_iter()
+    }
+
+    /// Says why the archive does not pass. Outputs must escape the text.
+    #[must_use]
+    pub fn failure(&self) -> Option<String> {
+        self.error.clone().or_else(|| Some(self.problems().next()?.summary()))
+    }
+
     /// Reads a record that was written as JSON. The deserialiser is large, and a direct call of serde_json would
     /// compile it again in the calling crate.
     ///
@@ -270,6 +289,9 @@ pub struct Finding {
     pub code: Cow<'static, str>,
     /// The severity of the finding.
     pub severity: Severity,
+    /// The meaning of the finding for the data. Records of earlier releases have none.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub kind: Option<FindingKind>,
     /// A description of what was found.
     pub message: String,
     /// The path of the member that the finding is about.
@@ -306,6 +328,7 @@ impl From<&veritar_core::Finding> for Finding {
         Self {
             code: Cow::Borrowed(finding.code.id),
             severity: finding.severity,
+            kind: Some(finding.kind()),
             message: finding.message.clone(),
             entry: path(&finding.location.entry),
             offset: finding.location.offset,
@@ -433,11 +456,33 @@ impl Finding {
         veritar_core::normalized(&path).into_owned()
     }
 
-    /// Returns the escaped path of the member that the finding is about, unless the message already names it.
-    pub fn unnamed_member(&self) -> Option<String> {
-        let path = veritar_core::escaped_short(&self.entry.clone()?.into_bytes().ok()?);
-        let mut words = self.message.split([' ', ',', ':', ';']);
-        let is_named = words.any(|word| word == path);
-        (!is_named).then_some(path)
+    /// Returns the path of the member as it is stored.
+    #[must_use]
+    pub fn member(&self) -> Option<Vec<u8>> {
+        self.entry.clone()?.into_bytes().ok()
+    }
+
+    /// Returns the message together with the member. Outputs must escape it.
+    #[must_use]
+    pub fn summary(&self) -> String {
+        with_member(&self.message, self.member().as_deref())
+    }
+
+    /// Returns the code, or a general failure for a code of a later release.
+    #[must_use]
+    pub fn known_code(&self) -> &'static Code {
+        code::find(&self.code).unwrap_or(&code::AUDIT_PART_DAMAGED)
+    }
+
+    /// Returns the kind, even if the record does not state it.
+    #[must_use]
+    pub fn kind(&self) -> FindingKind {
+        self.kind.unwrap_or_else(|| FindingKind::of(self.known_code(), self.severity, self.member().as_deref()))
+    }
+
+    /// Returns the key by which findings are sorted for people.
+    #[must_use]
+    pub fn precedence(&self) -> Precedence {
+        Precedence::new(self.known_code(), self.severity, self.kind())
     }
 }

@@ -91,7 +91,16 @@ fn databases_by_rules(record: &ArchiveRecord) -> Vec<Database> {
             DatabaseKind::of_rule_set(&rules.id).or_else(|| DatabaseKind::of_sql_program(&captured("program")?))?;
         let root = rules.root.clone().and_then(|root| root.into_bytes().ok()).unwrap_or_default();
         let (member, name, version) = (String::from_utf8(root).ok()?, captured("database"), captured("server_version"));
-        let database = Database { member, kind, name, version, is_packed: false, is_empty: false, replica: None };
+        let database = Database {
+            member,
+            kind,
+            name,
+            version,
+            is_packed: false,
+            lacks_definitions: false,
+            is_empty: false,
+            replica: None,
+        };
         (is_single_file || kind == DatabaseKind::PostgresDirectory).then_some(database)
     });
     databases.collect()

@@ -23,8 +23,8 @@ const LOSS_WARNINGS: [&Code; 7] = [
 const EMPTINESS_FINDINGS: [&Code; 4] =
     [&code::CONTENT_EMPTY_ARCHIVE, &code::CONTENT_NO_BACKUP, &code::DUMP_NO_ROWS, &code::DUMP_NO_TABLE];
 
-/// Whether `code` is one of the warnings that data may have been lost. An archive with such a warning can pass, but
-/// reports do not call it intact, and an outer archive inherits the warning.
+/// Whether `code` is one of the warnings that data may have been lost. Receipts store these warnings, so the list
+/// cannot follow the kinds of findings. An outer archive inherits them.
 #[must_use]
 pub fn suggests_data_loss(code: &Code) -> bool {
     LOSS_WARNINGS.contains(&code)

@@ -14,7 +14,7 @@ use crate::checksums::{ChecksumList, FileTable};
 use crate::content_buffer::check_whole;
 use crate::evidence::Evidence;
 use crate::kind::ProbeKind;
-use crate::restored::DumpObjects;
+use crate::restored::{DumpObjects, NO_DEFINITIONS};
 use crate::result::ProbeResult;
 use crate::sql_dump::ShellCommands;
 
@@ -46,6 +46,9 @@ fn check(directory: &[u8], bytes: &[u8], result: &mut ProbeResult) {
         Ok(toc) => {
             toc.header.add_facts(result);
             toc.restored.report(result);
+            if result.lacks_definitions {
+                result.add_fault(&code::DUMP_NO_DEFINITIONS, None, NO_DEFINITIONS);
+            }
             result.tables = Some(Box::new(toc.tables));
             toc.shell_commands.report(result);
             result.add_fact("data-files", toc.files.len().to_string());

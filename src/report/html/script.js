@@ -202,15 +202,17 @@ function findingsOf({ archive, name, verdict }) {
 
 const VERDICTS = ["not-ready", "fail", "unreadable", "undecided", "inconclusive", "ready", "pass"];
 const SEVERITIES = ["error", "warning", "info"];
+const FINDING_KINDS = ["damaged", "incomplete", "flawed", "unchecked", "late", "advice"];
 
 /**
  * Groups findings with the same explanation. The most severe come first. Among those, findings that also occur in inconclusive
- * archives come last, and damage comes before broken rules.
+ * archives come last, and the others are in the order of their kinds.
  */
 function groupFindings(findings) {
   const groups = groupBy(findings.filter((finding) => !finding.isSymptom), (finding) => [finding.severity, finding.code, finding.why, finding.help].join("\n"));
   const isInconclusive = (group) => group.findings.some((finding) => finding.archive?.verdict === "inconclusive");
-  const rank = (group) => 4 * SEVERITIES.indexOf(group.severity) + 2 * Number(isInconclusive(group)) + Number(group.rule !== undefined);
+  const rank = (group) => 1000 * SEVERITIES.indexOf(group.severity) + 100 * Number(isInconclusive(group))
+    + 10 * FINDING_KINDS.indexOf(group.kind ?? "damaged") + Number(group.rule !== undefined);
   return [...groups.values()].map((same) => ({ ...same[0], findings: same })).sort((one, other) => rank(one) - rank(other));
 }
 

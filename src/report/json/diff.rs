@@ -67,7 +67,7 @@ pub fn write_diff_document(out: &mut dyn Write, sides: &ComparedSides<'_>) -> io
         schema: 1,
         tool: Tool::default(),
         result: sides.result().as_str(),
-        damaged: sides.is_damaged,
+        damaged: sides.has_errors,
         old: sides.old,
         new: sides.new,
         counts: differences.map(|differences| CountsObject::of(differences.counts())),

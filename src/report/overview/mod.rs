@@ -8,15 +8,14 @@ use std::io::{self, Write};
 
 use jiff::Timestamp;
 use serde::{Deserialize, Serialize};
-use veritar_core::code::Severity;
-use veritar_core::{escaped_message, escaped_short};
+use veritar_core::{code, escaped_message};
 use veritar_history::document::{Overall, Tool};
-use veritar_history::{BackupTime, ChainLink, ItemKind, TimeSource, suggests_data_loss};
+use veritar_history::{BackupTime, ChainLink, ItemKind, TimeSource};
 use veritar_rule::ARCHIVE_ONLY;
 use veritar_verify::{SizedPath, Verification};
 
 use crate::json::write_json_pretty;
-use crate::text::deciding_finding;
+use crate::text::{deciding_finding, doubting_warning};
 use crate::workflow_commands::listed_name;
 
 pub use text::{write_overview, write_shelf};
@@ -112,17 +111,10 @@ impl ShownArchive {
         }
         let time = |seconds| Timestamp::from_second(seconds).ok();
         let share = |sized: SizedPath| Share { path: listed_name(&sized.path), bytes: sized.bytes, files: sized.files };
-        let doubt = verified
-            .findings
-            .iter()
-            .find(|finding| finding.severity == Severity::Warning && suggests_data_loss(finding.code));
-        let problem = deciding_finding(verified).or(doubt).map(|finding| {
-            let member = finding.location.entry.as_ref().map(|path| escaped_short(path) + ": ").unwrap_or_default();
-            Problem {
-                code: finding.code.id.into(),
-                message: member + &escaped_message(&finding.message),
-                fix: escaped_message(finding.fix()),
-            }
+        let problem = deciding_finding(verified).or(doubting_warning(verified)).map(|finding| Problem {
+            code: finding.code.id.into(),
+            message: escaped_message(&finding.summary()),
+            fix: escaped_message(finding.fix()),
         });
         let secrets = &verified.secrets;
         let paths = secrets.list.iter().map(|member| listed_name(&veritar_core::normalized(&member.path))).collect();
@@ -168,11 +160,8 @@ impl ShownArchive {
     /// Returns the description to store for an intact archive, or `None` if anything about it is doubtful. The archive
     /// may lack rules.
     pub fn to_stored(verified: &Verification) -> Option<Vec<u8>> {
-        if verified
-            .findings
-            .iter()
-            .any(|finding| finding.severity == Severity::Warning && suggests_data_loss(finding.code))
-        {
+        let has_unread_sidecar = verified.findings.iter().any(|finding| *finding.code == code::SOURCE_NOT_COMPARED);
+        if has_unread_sidecar || doubting_warning(verified).is_some() {
             return None;
         }
         serde_json::to_vec(&Self { verdict: Overall::Pass, problem: None, ..Self::of(verified) }).ok()

@@ -47,7 +47,7 @@ pub fn write_overview(out: &mut dyn TextWriter, archive: &ShownArchive) -> io::R
 fn rows(archive: &ShownArchive, room: usize) -> Vec<(&str, String)> {
     let mut rows = Vec::new();
     if let Some(problem) = &archive.problem {
-        rows.extend([("problem", problem.message.clone()), ("fix", problem.fix.clone())]);
+        rows.extend([("problem", format!("{} ({})", problem.message, problem.code)), ("fix", problem.fix.clone())]);
     }
     let layers: Vec<&str> = archive.layers.iter().rev().map(AsRef::as_ref).collect();
     let layers = if layers.is_empty() { "unknown".to_owned() } else { layers.join(" in ") };

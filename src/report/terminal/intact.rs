@@ -12,14 +12,14 @@ use std::io;
 use anstyle::Style;
 use veritar_core::code::{self, Severity};
 use veritar_core::{Container, Finding, LayerFormat, counted, escaped, escaped_message, escaped_short, human_bytes};
-use veritar_history::suggests_data_loss;
 use veritar_rule::{ARCHIVE_ONLY, CoverageStatus};
 use veritar_verify::{Integrity, Verification};
 
 use crate::prose::{TextWriter, columns, wrapped_lines};
 use crate::row::wide_row_label;
 use crate::text::{
-    DIMMED, RESTORE_ADVICE, YELLOW, describe_parts, doubt, has_no_checksums, relies_on_receipt, styled_verdict,
+    DIMMED, RESTORE_ADVICE, YELLOW, describe_parts, doubt, doubting_warning, has_no_checksums, relies_on_receipt,
+    styled_verdict,
 };
 
 /// The line counts below apply to a terminal of this width. A narrower one gets more lines for the same text.
@@ -35,7 +35,9 @@ pub(super) fn write_pass(out: &mut dyn TextWriter, outcome: &Verification) -> io
     let mut warnings = warnings(outcome);
     let result = match warnings.len() {
         0 => "no problems found".to_owned(),
-        _ if doubt(outcome).is_some() => "possibly damaged (see --verbose)".to_owned(),
+        _ if let Some(warning) = doubting_warning(outcome) => {
+            format!("possibly {} (see --verbose)", warning.kind().as_str())
+        }
         count => format!("{} (see --verbose)", counted(count, "warning")),
     };
     write_verdict(out, outcome, &result)?;
@@ -59,8 +61,8 @@ pub(super) fn write_pass(out: &mut dyn TextWriter, outcome: &Verification) -> io
         .findings
         .iter()
         .filter(|finding| finding.severity == Severity::Info && RESTORE_ADVICE.contains(&finding.code));
-    // A warning about lost data comes first, and a repeated warning must not hide another.
-    warnings.sort_by_key(|warning| !suggests_data_loss(warning.code));
+    // A repeated warning must not hide another.
+    warnings.sort_by_key(|warning| warning.precedence());
     warnings.dedup_by_key(|warning| (warning.code.id, warning.message.clone()));
     let mut extra_rows: Vec<Row> = warnings.into_iter().chain(advice).take(PASS_LINES).map(Row::of_finding).collect();
     extra_rows.extend(not_included(outcome));
@@ -83,8 +85,10 @@ pub(crate) fn write_pass_line(out: &mut dyn TextWriter, outcome: &Verification) 
     if let count @ 2.. = outcome.contents.parts.len() {
         results.push(counted(count, "part"));
     }
-    let condition = doubt(outcome).unwrap_or_else(|| "intact".to_owned());
-    results.push(if ids.is_empty() { condition } else { format!("passes {}", ids.join(", ")) });
+    results.extend(doubt(outcome).or_else(|| ids.is_empty().then(|| "intact".to_owned())));
+    if !ids.is_empty() {
+        results.push(format!("passes {}", ids.join(", ")));
+    }
     if relies_on_receipt(outcome) {
         results.push("completeness not checked".to_owned());
     }
@@ -103,6 +107,7 @@ pub(crate) fn write_pass_line(out: &mut dyn TextWriter, outcome: &Verification) 
 pub(crate) fn unknown_result(outcome: &Verification) -> String {
     match warnings(outcome).len() {
         0 => "intact, but no rules match it".to_owned(),
+        _ if let Some(doubt) = doubt(outcome) => format!("{doubt}, and no rules match it"),
         count => format!("intact ({}), but no rules match it", counted(count, "warning")),
     }
 }
@@ -260,10 +265,7 @@ impl Row {
     }
 
     fn of_finding(finding: &Finding) -> Self {
-        let mut text = escaped_message(&finding.message);
-        if let Some(member) = &finding.location.entry {
-            text = format!("{}: {text}", escaped_short(member));
-        }
+        let mut text = escaped_message(&finding.summary());
         if finding.severity == Severity::Warning {
             text = format!("[{}] {text}", finding.code.id);
         }

@@ -12,6 +12,7 @@ use crate::text::lacks_only_rules;
 
 pub use intact::{checks_made, missing_checksums};
 pub(crate) use intact::{unknown_result, write_pass_line};
+pub(crate) use problems::is_about_repair;
 pub use problems::write_problems;
 
 /// Whether `out` gets the short reports.

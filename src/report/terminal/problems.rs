@@ -12,12 +12,13 @@ use std::io;
 
 use veritar_core::code::{self, OnError, Severity};
 use veritar_core::{Finding, counted, escaped, escaped_message, escaped_short, shell_quoted};
-use veritar_history::suggests_data_loss;
 use veritar_verify::{Verdict, Verification};
 
 use crate::cause::{first_damage, follows_from};
 use crate::prose::TextWriter;
-use crate::text::{DIMMED, NO_FIX, deciding_finding, label, location, styled_verdict, write_location, write_message};
+use crate::text::{
+    DIMMED, NO_FIX, deciding_finding, doubting_warning, label, location, styled_verdict, write_location, write_message,
+};
 
 /// The most findings that are shown for one archive.
 const MAX_SHOWN: usize = 10;
@@ -37,9 +38,8 @@ pub fn write_problems(out: &mut dyn TextWriter, outcome: &Verification) -> io::R
     let (symptoms, mut problems): (Vec<&Finding>, Vec<&Finding>) =
         outcome.findings.iter().filter(|finding| finding.severity == severity).partition(|finding| is_symptom(finding));
 
-    // The cause comes first, and errors that leave the verdict open come last.
     let is_cause = |finding: &Finding| cause.is_some_and(|cause| std::ptr::eq(cause, finding));
-    problems.sort_by_key(|finding| (!is_cause(finding), finding.code.on_error == OnError::Inconclusive));
+    problems.sort_by_key(|finding| (!is_cause(finding), finding.precedence()));
 
     let subject = format!("{} {}: ", styled_verdict(outcome.verdict.into()), escaped(outcome.source.as_bytes()));
     let relaxed = if outcome.relaxed.is_empty() { "" } else { "; settings relaxed the checks" };
@@ -53,8 +53,7 @@ pub fn write_problems(out: &mut dyn TextWriter, outcome: &Verification) -> io::R
     shown.extend(outcome.findings.iter().filter(|finding| is_about_repair(finding) && finding.severity < severity));
     // If no error shows damage, the user must see the warning that suggests it before accepting the archive.
     if outcome.verdict == Verdict::Inconclusive && severity == Severity::Error {
-        let warnings = outcome.findings.iter().filter(|finding| finding.severity == Severity::Warning);
-        shown.extend(warnings.filter(|finding| suggests_data_loss(finding.code)).take(1));
+        shown.extend(doubting_warning(outcome));
     }
     let mut explanations = Explanations::default();
     for finding in &shown {
@@ -105,7 +104,7 @@ fn select<'a>(problems: &[&'a Finding]) -> Vec<&'a Finding> {
     selected
 }
 
-fn is_about_repair(finding: &Finding) -> bool {
+pub(crate) fn is_about_repair(finding: &Finding) -> bool {
     [&code::SOURCE_REPAIRABLE, &code::SOURCE_NOT_REPAIRABLE].contains(&finding.code)
 }
 

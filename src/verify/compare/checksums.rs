@@ -10,6 +10,7 @@ use std::path::{Component, Path, PathBuf};
 
 use veritar_core::{ChecksumAlgorithm, ChecksumLine, ChecksumLines, ListedFile, composed, decode_text, unix_name};
 
+use super::multiline::joined_entry;
 use super::other_checksum::{Checksum, OtherChecksums};
 use super::{RecordContent, RecordedDigest};
 
@@ -40,6 +41,7 @@ struct Line {
     /// Whether this is a second spelling of the previous line. A name with backslashes is stored twice: first with
     /// slashes, as a path from Windows, and then unchanged, because on Unix a backslash can be part of a file name.
     is_second_spelling: bool,
+    is_algorithm_assumed: bool,
 }
 
 /// The lines of a checksum file. A file that lists thousands of archives is parsed once for all of them.
@@ -61,7 +63,10 @@ impl ChecksumList {
         let line_end = if text.contains(&b'\n') { b'\n' } else { b'\r' };
         let mut list = Self::default();
         let mut lines = ChecksumLines::default();
-        for line in text.split(|byte| *byte == line_end) {
+        let mut unread = text.split(|byte| *byte == line_end).peekable();
+        while let Some(line) = unread.next() {
+            let joined = joined_entry(line, &mut unread);
+            let line = joined.as_deref().unwrap_or(line);
             match lines.line(line) {
                 ChecksumLine::Blank => {}
                 ChecksumLine::File(file) => list.add(file),
@@ -84,9 +89,15 @@ impl ChecksumList {
         }
 
         let path = |name: &[u8]| (!name.is_empty()).then(|| PathBuf::from(OsStr::from_bytes(name)));
-        self.add_line(Line { checksum: file.digest.clone(), name: path(&unix), is_second_spelling: false });
+        let line = |name: &[u8], is_second_spelling| Line {
+            checksum: file.digest.clone(),
+            name: path(name),
+            is_second_spelling,
+            is_algorithm_assumed: file.is_algorithm_assumed,
+        };
+        self.add_line(line(&unix, false));
         if written != unix {
-            self.add_line(Line { checksum: file.digest.clone(), name: path(&written), is_second_spelling: true });
+            self.add_line(line(&written, true));
         }
     }
 
@@ -96,6 +107,11 @@ impl ChecksumList {
             self.by_file_name.entry(name.to_ascii_lowercase()).or_default().push(self.lines.len());
         }
         self.lines.push(line);
+    }
+
+    /// Whether the first line leaves its algorithm to be inferred from the length of the digest.
+    pub(super) fn is_algorithm_assumed(&self) -> bool {
+        self.lines.first().is_some_and(|line| line.is_algorithm_assumed)
     }
 
     /// Whether no line has a digest.
@@ -222,7 +238,9 @@ fn other_checksums(lines: &[&Line], paths: &[PathBuf]) -> Option<OtherChecksums>
     let has_name =
         |line: &Line| line.name.as_deref().is_some_and(|name| !["-", "stdin"].map(Path::new).contains(&name));
     let has_other_name = lines.iter().all(|line| has_name(line) && !line.has_file_name(paths));
-    Some(OtherChecksums { algorithm, digests, has_other_name })
+    let has_algorithm = |line: &&&Line| line.checksum.as_ref().is_some_and(|(own, _)| *own == algorithm);
+    let is_algorithm_assumed = lines.iter().filter(has_algorithm).all(|line| line.is_algorithm_assumed);
+    Some(OtherChecksums { algorithm, digests, has_other_name, is_algorithm_assumed })
 }
 
 /// Whether one of `paths` ends with `name`. An empty name matches none of them.

@@ -6,7 +6,7 @@ use std::ops::ControlFlow;
 
 use serde::Deserialize;
 use serde::de::IgnoredAny;
-use veritar_core::{Attribute, Entry, EntryKind, Timestamp, from_hex, known_size};
+use veritar_core::{ArchiveCondition, Attribute, Entry, EntryKind, Timestamp, from_hex, known_size};
 use veritar_history::document::TextOrBytes;
 
 use crate::digest::Digests;
@@ -39,8 +39,8 @@ pub enum ListingError {
 pub struct ListedOrigin<'a> {
     /// The name of the archive, if the listing covers several.
     pub source: Option<&'a str>,
-    /// Whether the line shows that the archive is damaged.
-    pub is_damaged: bool,
+    /// The condition of the archive, as far as this line shows it. The last line of an archive has the final word.
+    pub condition: ArchiveCondition,
 }
 
 /// Whether a file that begins with `start` is a listing in the format `jsonl`. Its keys may have any order and spacing.
@@ -79,20 +79,24 @@ pub fn is_other_listing(start: &[u8]) -> bool {
 }
 
 /// Reads the listing of one archive, and passes each member with its digests to `receive`, until that returns `Break`.
+/// Returns the condition that the archive had.
 ///
 /// # Errors
 /// Fails if `input` cannot be read, or if a line does not describe a member.
 pub fn read_jsonl(
     input: impl BufRead,
     mut receive: impl FnMut(&Entry<'_>, Digests) -> ControlFlow<()>,
-) -> Result<(), ListingError> {
+) -> Result<ArchiveCondition, ListingError> {
     let mut first_source = None;
+    let mut condition = ArchiveCondition::Intact;
     read_lines(input, |origin, entry, digests| {
         if first_source.get_or_insert_with(|| origin.source.map(str::to_owned)).as_deref() != origin.source {
             return Err("it is from a listing of several archives; write one listing for each archive".to_owned());
         }
+        condition = condition.max(origin.condition);
         Ok(receive(entry, digests))
-    })
+    })?;
+    Ok(condition)
 }
 
 /// Like [`read_jsonl`], but also accepts the listing of several archives.
@@ -196,7 +200,12 @@ fn read_member(
         archive: member.archive.map_or(0, |number| number.saturating_sub(1)),
         ..Entry::new(&path, kind)
     };
-    receive(ListedOrigin { source: member.source.as_deref(), is_damaged: member.salvage.is_some() }, &entry, digests)
+    let condition = match &member.archive_condition {
+        Some(word) => ArchiveCondition::from_word(word),
+        None if member.salvage.is_some() => ArchiveCondition::PossiblyDamaged,
+        None => ArchiveCondition::Intact,
+    };
+    receive(ListedOrigin { source: member.source.as_deref(), condition }, &entry, digests)
 }
 
 /// Parses a time from a listing. It is either in RFC 3339, or `@` followed by seconds since 1970.

@@ -9,13 +9,14 @@ mod checksums;
 mod content;
 mod listing;
 pub(crate) mod members;
+mod multiline;
 mod other_checksum;
 mod receipt;
 
 use std::path::PathBuf;
 
 use veritar_core::code::{self, Code, Severity};
-use veritar_core::{ChecksumAlgorithm, Finding, Location, decode_text, from_hex, hex};
+use veritar_core::{ChecksumAlgorithm, Finding, Location, base_name_str, decode_text, from_hex, hex};
 use veritar_envelope::{DetachedSignatures, SignatureResult};
 use veritar_io::ChecksumAlgorithms;
 
@@ -47,6 +48,8 @@ pub struct Record {
     is_older: bool,
     /// Whether the record comes from a directory-wide list, which may be left over from earlier archives.
     is_directory_wide: bool,
+    /// Whether neither the lines nor the name of a checksum file say that its digests are SHA-256.
+    is_sha256_assumed: bool,
     /// When the backup started according to a receipt, in seconds since 1970.
     backup_time: Option<i64>,
     /// Whether the record is the receipt of an archive that `veritar backup command` has verified and published.
@@ -104,6 +107,7 @@ impl Record {
                 algorithm: ChecksumAlgorithm::Md5,
                 digests: vec![from_hex::<16>(digits)?.to_vec()],
                 has_other_name: false,
+                is_algorithm_assumed: false,
             }),
             _ => return None,
         };
@@ -118,6 +122,8 @@ impl Record {
         Self {
             is_required: scope == ChecksumScope::Given,
             is_directory_wide,
+            is_sha256_assumed: list.is_algorithm_assumed()
+                && !base_name_str(origin).to_ascii_lowercase().contains("sha256"),
             ..Self::new(origin, list.find(paths, scope))
         }
     }
@@ -152,6 +158,7 @@ impl Record {
             is_required: false,
             is_older: false,
             is_directory_wide: false,
+            is_sha256_assumed: false,
             backup_time: None,
             is_of_published_output: false,
         }
@@ -271,7 +278,11 @@ impl Record {
 
     fn compare_digests(&self, recorded: &[RecordedDigest], digests: &Digests, bytes: u64) -> RecordResult {
         let Some(matching) = recorded.iter().find(|recorded| recorded.matches(digests, bytes)) else {
-            return self.changed(&self.mismatch(recorded, digests, bytes));
+            let mut difference = self.mismatch(recorded, digests, bytes);
+            if self.is_sha256_assumed {
+                difference += "; it names no algorithm, so write it again with `sha256sum` if it has SHA-3 or BLAKE3";
+            }
+            return self.changed(&difference);
         };
         if matching.sha256.is_none() && matching.blake3.is_none() {
             return RecordResult {

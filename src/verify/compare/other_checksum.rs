@@ -19,6 +19,8 @@ pub(super) struct OtherChecksums {
     pub(super) digests: Vec<Vec<u8>>,
     /// Whether the list states another file name. The archive was then renamed, or the checksum is that of its content.
     pub(super) has_other_name: bool,
+    /// Whether only the length of the checksums suggests the algorithm.
+    pub(super) is_algorithm_assumed: bool,
 }
 
 impl Record {
@@ -33,7 +35,7 @@ impl Record {
 
         let file_name = Path::new(&self.origin).file_name().unwrap_or_default().to_string_lossy().to_ascii_lowercase();
         // The algorithm is inferred from the length, so a truncated SHA-256 can look like an MD5.
-        if file_name.contains("sha256") {
+        if recorded.is_algorithm_assumed && file_name.contains("sha256") {
             return self
                 .unusable("its checksum does not have the length of a SHA-256; write it again with `sha256sum`");
         }
@@ -44,7 +46,10 @@ impl Record {
             None
         } else if recorded.has_other_name {
             Some("for a file of another name")
-        } else if recorded.algorithm == ChecksumAlgorithm::Sha512 && !file_name.contains("sha512") {
+        } else if recorded.algorithm == ChecksumAlgorithm::Sha512
+            && recorded.is_algorithm_assumed
+            && !file_name.contains("sha512")
+        {
             Some("which may come from `b2sum` instead")
         } else {
             None

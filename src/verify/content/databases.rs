@@ -1,7 +1,7 @@
 //! Lists the members that are dumps or databases, so that an audit can say how to restore them.
 
 use veritar_archive::SingleFile;
-use veritar_core::{Finding, MAX_PATH_BYTES, normalized};
+use veritar_core::{Finding, MAX_PATH_BYTES, code, normalized};
 use veritar_envelope::Format;
 use veritar_history::document::{Database, DatabaseKind, Replica, is_generic_rule_set};
 use veritar_probe::{EMPTY_FACT, ProbeResult, means_no_data};
@@ -27,6 +27,7 @@ pub(super) fn from_probe(file: SingleFile, result: &ProbeResult) -> Option<Datab
         version: fact("server-version"),
         is_packed: false,
         is_empty: fact(EMPTY_FACT).is_some(),
+        lacks_definitions: result.lacks_definitions && !result.sql.is_some_and(|sql| sql.creates_tables),
         replica: fact("membership")
             .zip(revision)
             .map(|(membership, revision)| Box::new(Replica { membership, revision })),
@@ -36,7 +37,9 @@ pub(super) fn from_probe(file: SingleFile, result: &ProbeResult) -> Option<Datab
 /// Describes an inner archive that `pg_dump --format tar` wrote. The path is left empty.
 pub(super) fn from_inner_rules(rules: &[AppliedRuleSet], findings: &[Finding]) -> Option<Database> {
     let dump = rules.iter().filter_map(directory_dump).find(|dump| dump.member.is_empty())?;
-    Some(Database { is_packed: true, is_empty: findings.iter().any(|finding| means_no_data(finding.code)), ..dump })
+    let is_empty = findings.iter().any(|finding| means_no_data(finding.code));
+    let lacks_definitions = findings.iter().any(|finding| *finding.code == code::DUMP_NO_DEFINITIONS);
+    Some(Database { is_packed: true, is_empty, lacks_definitions, ..dump })
 }
 
 /// Describes the dump in several files that a rule set has recognised.
@@ -50,6 +53,7 @@ fn directory_dump(set: &AppliedRuleSet) -> Option<Database> {
         version: captured("server_version"),
         is_packed: false,
         is_empty: false,
+        lacks_definitions: false,
         replica: None,
     })
 }
@@ -76,6 +80,10 @@ impl DatabaseList {
         if let Some(database) = from_probe(file, result).filter(|found| self.0.is_empty() || found.version.is_some()) {
             self.add(path, database);
         }
+    }
+
+    pub(super) fn all(&self) -> &[Database] {
+        &self.0
     }
 
     pub(super) fn first(&self) -> Option<&Database> {

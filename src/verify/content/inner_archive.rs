@@ -232,6 +232,7 @@ impl InnerArchive {
         let sql = read.verified.as_ref().and_then(|verified| verified.purposes.only_file);
         let wraps_empty_wal_database =
             read.verified.as_ref().is_some_and(|verified| verified.purposes.is_empty_wal_database);
+        let hollow = read.verified.as_ref().map(|verified| Box::new(verified.purposes.hollow.clone()));
         let Verification { outcome, contents, facts } = read.conclude(options);
         let database = match is_single_file {
             true => only_file.map(|database| Database { is_packed: true, ..database }),
@@ -251,6 +252,7 @@ impl InnerArchive {
             facts,
             sql,
             wraps_empty_wal_database,
+            hollow,
             ..MemberResult::default()
         };
 

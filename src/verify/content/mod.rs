@@ -13,6 +13,7 @@ mod counts;
 mod databases;
 mod deferred;
 mod feed;
+mod hollow;
 mod inner_archive;
 mod missing_logs;
 mod no_backup;
@@ -67,6 +68,8 @@ pub(crate) struct MemberResult {
     pub(crate) is_pointer: bool,
     /// Whether the layers of the member hold an SQLite database in WAL mode that has no rows.
     wraps_empty_wal_database: bool,
+    /// The tables in a member that was verified like an archive.
+    hollow: Option<Box<hollow::HollowDatabases>>,
     /// Why the member could not be read. It is `None` if only a limit has prevented the check.
     pub(crate) unreadable: Option<Unreadable>,
 }

@@ -8,10 +8,11 @@ use std::collections::{HashMap, HashSet};
 
 use veritar_archive::{ExpectedContent, FileName, SingleFile};
 use veritar_core::code::{self, Severity};
-use veritar_core::{Area, Finding, normalized, split_path};
+use veritar_core::{Area, Finding, normalized, split_path, without_download_suffix};
 use veritar_probe::SqlTraits;
 
 use super::MemberResult;
+use super::hollow::HollowDatabases;
 use super::missing_logs::MissingLogs;
 
 /// A member is old if it was last changed this long before the newest one.
@@ -60,9 +61,6 @@ const APPLICATION_WORDS: [&str; 26] = [
 
 const OCCASION_WORDS: [&str; 3] = ["after", "before", "pre"];
 
-const DOWNLOAD_SUFFIXES: [&str; 8] =
-    [".part", ".partial", ".crdownload", ".download", ".filepart", ".incomplete", ".tmp", ".!qB"];
-
 /// A member with faults that may be harmless.
 struct Suspect {
     path: Vec<u8>,
@@ -79,6 +77,7 @@ pub(crate) struct MemberPurposes {
     /// Whether that file is an SQLite database in WAL mode that has no rows.
     pub(super) is_empty_wal_database: bool,
     pub(crate) missing_logs: MissingLogs,
+    pub(crate) hollow: HollowDatabases,
     /// The suspects by their offsets.
     suspects: HashMap<u64, Suspect>,
     scripts_by_directory: HashMap<Vec<u8>, u64>,
@@ -91,6 +90,7 @@ impl MemberPurposes {
     /// Records the result for a single file that is read like an archive.
     pub(crate) fn set_only_file(&mut self, result: &MemberResult) {
         self.only_file = result.sql;
+        self.hollow.add(result);
         self.is_empty_wal_database = result.may_have_rows_in_log();
     }
 
@@ -103,6 +103,7 @@ impl MemberPurposes {
 
         let path = normalized(path).into_owned();
         let is_script = result.sql.is_some_and(|sql| is_script(&path, sql, has_faults));
+        self.hollow.add(result);
         let is_dump =
             !is_script && (result.sql.is_some() || content.file.is_some_and(|file| file != SingleFile::Export));
         if has_faults && self.suspects.len() < MAX_REMEMBERED {
@@ -156,8 +157,8 @@ impl MemberPurposes {
 
     fn is_harmless_download(&self, suspect: &Suspect, is_old: bool) -> bool {
         let path = suspect.path.as_slice();
-        let final_path = DOWNLOAD_SUFFIXES.iter().find_map(|suffix| path.strip_suffix(suffix.as_bytes()));
-        let is_download = final_path.is_some() || suspect.is_pointer || split_path(path).0.ends_with(b"/partial");
+        let final_path = without_download_suffix(path);
+        let is_download = final_path.is_some() || suspect.is_pointer;
         let final_path = final_path.unwrap_or(path);
         let promise = FileName::new(final_path).promise();
         let is_dump = suspect.is_dump || (promise.is_backup() && promise != ExpectedContent::Archive);
@@ -191,7 +192,7 @@ fn is_log(path: &[u8]) -> bool {
 
 /// Returns how many of the file's name and its directory have a word such as `migrations`. A directory of backups
 /// overrules them, and so does a name for an occasion, such as `before-upgrade.sql`.
-fn application_words(path: &[u8]) -> usize {
+pub(super) fn application_words(path: &[u8]) -> usize {
     let path = String::from_utf8_lossy(path);
     let is_of_application =
         |component: &str| has_word(component, &APPLICATION_WORDS) && !has_word(component, &OCCASION_WORDS);

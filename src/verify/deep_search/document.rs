@@ -5,7 +5,9 @@
 
 use memchr::{memchr2, memmem};
 use regex::bytes::Regex;
+use veritar_core::base_name;
 
+use super::cells::{CellDates, shown_number};
 use super::lines::{LineSearch, MatchingLine};
 use super::text::MarkedText;
 
@@ -25,10 +27,23 @@ const FIRST_PARTS: [&str; 6] = [
 const UNSEARCHABLE: [&[u8]; 8] =
     [b"%PDF-", b"\xD0\xCF\x11\xE0", b"{\\rtf", b"%!PS", b"\xFFWPC", b"AT&TFORM", b"\xFF\xFE\0\0", b"\0\0\xFE\xFF"];
 
+/// The elements with the authors and the description of a document.
+const PROPERTIES: [&[u8]; 9] = [
+    b"author",
+    b"cp:keywords",
+    b"cp:lastModifiedBy",
+    b"dc:creator",
+    b"dc:description",
+    b"dc:subject",
+    b"dc:title",
+    b"meta:initial-creator",
+    b"meta:keyword",
+];
+
 const SOFT_HYPHEN: &[u8] = "\u{AD}".as_bytes();
 
 /// Only this much of a tag or an entity is examined.
-const MAX_TOKEN_BYTES: usize = 128;
+const MAX_TOKEN_BYTES: usize = 4096;
 
 pub(super) fn is_zip(head: &[u8]) -> bool {
     head.starts_with(b"PK\x03\x04")
@@ -53,9 +68,14 @@ pub(super) fn is_loose_part(path: &[u8]) -> bool {
         || (path.ends_with(b".xml") && is_of_ooxml())
 }
 
+/// Whether a part of a document is XML that can have text or links.
+pub(super) fn is_markup(path: &[u8]) -> bool {
+    path.ends_with(b".xml") || path.ends_with(b".rels")
+}
+
 /// Whether a part of a document only describes or previews the others.
 pub(super) fn is_structure(path: &[u8]) -> bool {
-    path == b"mimetype" || path.ends_with(b".rels") || path.ends_with(b".rdf") || path.starts_with(b"Thumbnails/")
+    path == b"mimetype" || path.ends_with(b".rdf") || path.starts_with(b"Thumbnails/")
 }
 
 /// Whether `head` begins a document whose bytes do not show its text.
@@ -80,14 +100,28 @@ enum State {
 pub(super) struct PartSearch {
     marked: MarkedText,
     text: PartText,
-    lines: [LineSearch; 2],
+    lines: [LineSearch; 3],
 }
 
 impl PartSearch {
+    /// Prepares the search of the part at `path`. All text counts in the parts of other programs, such as Visio.
+    pub(super) fn of_part(path: &[u8]) -> Self {
+        let is_known = is_loose_part(path)
+            || path.starts_with(b"docProps/")
+            || matches!(base_name(path), b"content.xml" | b"styles.xml" | b"meta.xml" | b"settings.xml");
+        Self { text: PartText { is_all_text: !is_known, ..PartText::default() }, ..Self::default() }
+    }
+
+    pub(super) fn take_dates(&mut self) -> CellDates {
+        std::mem::take(&mut self.text.dates)
+    }
+
     pub(super) fn update(&mut self, expression: &Regex, bytes: &[u8]) {
         self.marked.update(bytes, &mut |xml| {
             self.text.read(xml);
-            for (lines, text) in self.lines.iter_mut().zip([&mut self.text.body, &mut self.text.asides]) {
+            self.text.dates.search(expression);
+            let PartText { body, asides, attributes, .. } = &mut self.text;
+            for (lines, text) in self.lines.iter_mut().zip([body, asides, attributes]) {
                 let mut start = 0;
                 for hyphen in memmem::find_iter(text, SOFT_HYPHEN) {
                     lines.update(expression, &text[start..hyphen]);
@@ -124,8 +158,16 @@ struct PartText {
     aside_depth: u32,
     /// Whether the value of the current cell is only the index of a shared string.
     is_shared_string: bool,
+    is_all_text: bool,
+    is_numeric_cell: bool,
+    cell_style: Option<u16>,
+    /// The value of a numeric cell, while it is read.
+    number: Option<String>,
+    is_in_cell_styles: bool,
+    dates: CellDates,
     body: Vec<u8>,
     asides: Vec<u8>,
+    attributes: Vec<u8>,
 }
 
 impl PartText {
@@ -195,7 +237,10 @@ impl PartText {
             (false, false) => depth.saturating_add(1),
         };
 
+        self.add_cell_tag(local_name, tag, is_end);
+        self.add_text_of_attribute(local_name, tag);
         match local_name {
+            _ if is_end && self.is_all_text => self.output().push(b'\n'),
             b"p" | b"h" | b"si" | b"is" | b"v" | b"f" | b"text" | b"instrText" | b"del" | b"note-citation"
             | b"creator" | b"date" | b"rPh"
                 if is_end =>
@@ -217,10 +262,11 @@ impl PartText {
 
         let is_ooxml_text = matches!(local_name, b"t" | b"v" | b"f" | b"delText" | b"instrText");
         let is_margin = [b"Header", b"Footer"].iter().any(|end| name.ends_with(*end)) && name != b"headerFooter";
-        if is_margin && is_end {
+        let is_property = PROPERTIES.contains(&name);
+        if (is_margin || is_property) && is_end {
             self.output().push(b'\n');
         }
-        if is_ooxml_text || is_margin || matches!(name, b"text:p" | b"text:h" | b"p:text" | b"text") {
+        if is_ooxml_text || is_margin || is_property || matches!(name, b"text:p" | b"text:h" | b"p:text" | b"text") {
             self.text_depth = nested(self.text_depth);
         }
         if matches!(local_name, b"note" | b"annotation" | b"frame" | b"txbxContent" | b"del" | b"instrText" | b"rPh") {
@@ -228,14 +274,82 @@ impl PartText {
         }
     }
 
+    /// Follows the cells of a sheet, and the styles of a workbook.
+    fn add_cell_tag(&mut self, local_name: &[u8], tag: &[u8], is_end: bool) {
+        let number_in = |name| attribute(tag, name)?.parse::<u16>().ok();
+        match local_name {
+            b"c" => {
+                self.is_numeric_cell = !is_end && matches!(attribute(tag, "t"), None | Some("n"));
+                self.cell_style = number_in("s").filter(|style| *style > 0);
+                self.number = None;
+            }
+            b"v" if is_end => self.end_number(),
+            b"v" if self.is_numeric_cell => self.number = Some(String::new()),
+            b"cellXfs" => self.is_in_cell_styles = !is_end,
+            b"xf" if self.is_in_cell_styles && !is_end => self.dates.add_style(number_in("numFmtId").unwrap_or(0)),
+            b"numFmt" => {
+                if let (Some(format), Some(code)) = (number_in("numFmtId"), attribute(tag, "formatCode")) {
+                    self.dates.add_format(format, code);
+                }
+            }
+            b"workbookPr" => self.dates.counts_from_1904 |= matches!(attribute(tag, "date1904"), Some("1" | "true")),
+            _ => {}
+        }
+    }
+
+    fn end_number(&mut self) {
+        let Some(stored) = self.number.take() else { return };
+        if let Some(style) = self.cell_style {
+            self.dates.add_cell(style, &stored);
+        }
+        let shown = shown_number(&stored).unwrap_or(stored);
+        self.body.extend_from_slice(shown.as_bytes());
+    }
+
+    /// Adds the name of a sheet, the target of a link, or the author of a comment.
+    fn add_text_of_attribute(&mut self, local_name: &[u8], tag: &[u8]) {
+        let name = match local_name {
+            b"sheet" | b"cmAuthor" => "name",
+            b"table" => "table:name",
+            b"comment" => "w:author",
+            b"a" => "xlink:href",
+            b"Relationship" if attribute(tag, "TargetMode") == Some("External") => "Target",
+            _ => return,
+        };
+        let Some(value) = attribute(tag, name) else { return };
+        // An attribute has no markup but entities.
+        let mut decoder = Self { is_all_text: true, ..Self::default() };
+        decoder.read(value.replace('<', "").as_bytes());
+        self.attributes.append(&mut decoder.body);
+        self.attributes.push(b'\n');
+    }
+
     fn add_text(&mut self, text: &[u8]) {
-        if self.text_depth > 0 && !self.is_shared_string {
+        if let Some(number) = &mut self.number {
+            if number.len() < MAX_TOKEN_BYTES {
+                number.push_str(&String::from_utf8_lossy(text));
+            }
+        } else if (self.text_depth > 0 || self.is_all_text) && !self.is_shared_string {
             self.output().extend_from_slice(text);
         }
     }
 
     fn output(&mut self) -> &mut Vec<u8> {
         if self.aside_depth > 0 { &mut self.asides } else { &mut self.body }
+    }
+}
+
+/// Returns the value of an attribute, with its entities.
+fn attribute<'t>(tag: &'t [u8], name: &str) -> Option<&'t str> {
+    let mut rest = str::from_utf8(tag).ok()?;
+    loop {
+        let (before, after) = rest.split_once('=')?;
+        let (quote, after) = after.trim_start().split_at_checked(1)?;
+        let (value, after) = after.split_once(quote)?;
+        if before.split_ascii_whitespace().next_back() == Some(name) {
+            return Some(value);
+        }
+        rest = after;
     }
 }
 

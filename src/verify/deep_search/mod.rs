@@ -1,5 +1,6 @@
 //! Searches the members of an archive by their content or digest, and in inner archives.
 
+mod cells;
 mod document;
 mod inner;
 mod lines;
@@ -102,6 +103,7 @@ pub struct DeepSearch {
     /// Whether `outer_path` is an office document. Its XML parts are then searched as its own text.
     is_document: bool,
     part: Option<Box<PartSearch>>,
+    dates: cells::CellDates,
     current: Option<Current>,
     /// The start of the current member.
     held: Vec<u8>,
@@ -142,6 +144,7 @@ impl DeepSearch {
             does_outer_name_match: false,
             is_document: false,
             part: None,
+            dates: Default::default(),
             current: None,
             held: Vec::new(),
             positions: Default::default(),
@@ -150,7 +153,10 @@ impl DeepSearch {
     }
 
     /// Returns the results.
-    pub fn finish(self) -> DeepResults {
+    pub fn finish(mut self) -> DeepResults {
+        if self.is_document && self.results.document_line.is_none() {
+            self.results.document_line = self.dates.finish();
+        }
         self.results
     }
 
@@ -293,8 +299,8 @@ impl Sink for DeepSearch {
             return MemberAction::Stop;
         }
         let path = normalized(entry.path);
-        if self.is_document && path.ends_with(b".xml") {
-            self.part = self.results.document_line.is_none().then(Box::default);
+        if self.is_document && document::is_markup(&path) {
+            self.part = self.results.document_line.is_none().then(|| Box::new(PartSearch::of_part(&path)));
             return MemberAction::Read;
         }
         // Decompressed content has no metadata of its own, so that of its compressed member counts.
@@ -382,7 +388,8 @@ impl Sink for DeepSearch {
     }
 
     fn end(&mut self, is_complete: bool) -> ControlFlow<()> {
-        let in_part = self.part.take().zip(self.shared.query.content.as_ref()).and_then(|(part, expression)| {
+        let in_part = self.part.take().zip(self.shared.query.content.as_ref()).and_then(|(mut part, expression)| {
+            self.dates.add_part(part.take_dates());
             self.results.unsearchable = self.results.unsearchable.max(part.is_unreadable().into());
             part.finish(expression)
         });

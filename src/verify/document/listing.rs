@@ -42,6 +42,9 @@ pub struct MemberLine<'a> {
     /// Present if the member is incomplete, or was found after damage.
     #[serde(default, skip_serializing)]
     pub(crate) salvage: Option<String>,
+    /// Only the last member of an archive that is not intact has this field.
+    #[serde(default, skip_serializing)]
+    pub(crate) archive_condition: Option<String>,
 }
 
 impl<'a> MemberLine<'a> {
@@ -70,6 +73,7 @@ impl<'a> MemberLine<'a> {
             digests: BTreeMap::new(),
             source: None,
             salvage: None,
+            archive_condition: None,
         }
     }
 }

@@ -13,7 +13,6 @@
 mod chain;
 mod findings;
 mod placement;
-#[cfg(feature = "parity")]
 mod salvage;
 mod selection;
 mod sink;
@@ -25,11 +24,11 @@ use std::sync::atomic::{AtomicBool, Ordering};
 
 use veritar_archive::{OwnerSource, Staging, TargetError, UnpackError};
 use veritar_core::code::{self, Severity};
-use veritar_core::{Charset, Finding, SecretProvider, escaped_path};
+use veritar_core::{Area, Charset, Finding, SecretProvider, escaped_path};
 use veritar_io::ArchivePath;
-use veritar_rule::{ARCHIVE_ONLY, RuleSelection, find_built_in};
 
 use crate::archive::Archive;
+use crate::checked::compare_inner_lists;
 use crate::compare::members::PathFilter;
 use crate::digest::HashAlgorithms;
 use crate::entry_points::{read_inside, verify};
@@ -39,10 +38,10 @@ use crate::outcome::{MemberCounts, Outcome, Verdict};
 use crate::result::{Contents, Verification};
 use crate::settle::ComparedRecords;
 use crate::severity_overrides::SeverityOverrides;
+use crate::verifier::ListComparison;
 use placement::{DamagedFiles, Originals, Placement};
 use sink::{Destination, Tree};
 
-#[cfg(feature = "parity")]
 pub use salvage::{Salvage, SalvageRequest, Salvaged, SalvagedNames, extract_salvaged};
 
 /// The most times that an archive is read to find the originals of hard links. A second time is enough, unless a link
@@ -359,9 +358,14 @@ impl<'a> ExtractionJob<'a> {
         let is_compared_later = !inside.is_empty() && archive.split.is_some();
         let volumes =
             if is_compared_later { ComparedRecords::default() } else { archive.compare_volumes(&options.read)? };
+        let lists = if again.is_some() && self.is_whole_local_file(&archive) {
+            ListComparison::Later
+        } else {
+            ListComparison::Now
+        };
         let mut written = Ok(None);
         let mut outer = read_inside(archive, inside, &options, secrets, |archive, secrets| {
-            let (read, tree) = sink::read(archive, self, destination, &options, secrets)?;
+            let (read, tree) = sink::read(archive, self, destination, lists, &options, secrets)?;
             written = tree;
             Ok(read)
         })?;
@@ -377,6 +381,13 @@ impl<'a> ExtractionJob<'a> {
         }
         if let (Some(open), Some(outermost)) = (again, outer.first_mut()) {
             self.accept_usual_padding(outermost, open, secrets)?;
+            let has_list = outermost.findings.iter().any(|finding| *finding.code == code::CHECKSUM_NOT_COMPARED);
+            if lists == ListComparison::Later && has_list && tree.is_some() {
+                outermost.findings.retain(|finding| Area::of(finding.code) != Area::Checksum);
+                for finding in compare_inner_lists(open(), &options.read, secrets)? {
+                    outermost.add_finding(finding, &options);
+                }
+            }
         }
         let Some(Verification { mut outcome, contents, .. }) = outer.pop() else {
             unreachable!("the outermost archive always has an outcome")
@@ -401,15 +412,20 @@ impl<'a> ExtractionJob<'a> {
         Ok(Pass { extraction: Extraction { extracted: None, outcome, outer, is_target_unfit, contents }, tree })
     }
 
+    /// Whether all of one local file is extracted. Hashing its members would take longer than writing them, while a
+    /// second read is cheap.
+    fn is_whole_local_file(&self, archive: &Archive) -> bool {
+        let ExtractOptions { paths, members, inside, increments, .. } = self.options;
+        let is_whole = paths.is_empty() && members.globs() == (&[], &[]) && inside.is_empty() && increments.is_empty();
+        is_whole && archive.location.as_ref().is_some_and(|path| path.file().is_some())
+    }
+
     /// Returns the options of `veritar verify --rules none`, without digests of the members.
     fn verify_options(&self) -> VerifyOptions {
         VerifyOptions {
-            read: ReadOptions { hashes: HashAlgorithms::default(), salvage: false, ..self.options.read.clone() },
-            rules: find_built_in(ARCHIVE_ONLY).into_iter().cloned().collect(),
-            selection: RuleSelection::Named,
             judged_content: self.options.checked_content.clone(),
             severities: self.options.severities.without_errors(),
-            ..VerifyOptions::default()
+            ..VerifyOptions::for_content(&self.options.read)
         }
     }
 

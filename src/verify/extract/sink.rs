@@ -16,7 +16,7 @@ use crate::options::VerifyOptions;
 use crate::outcome::MemberCounts;
 use crate::reader::ArchiveReader;
 use crate::verification::new_verifier;
-use crate::verifier::Verifier;
+use crate::verifier::{ListComparison, SelectionVerifier};
 
 /// The typeflag of the label of a tar, which stands for no file.
 const VOLUME_LABEL: u8 = b'V';
@@ -102,6 +102,7 @@ pub(super) fn read<'a>(
     archive: Archive,
     job: &ExtractionJob<'a>,
     destination: Destination<'a>,
+    lists: ListComparison,
     options: &VerifyOptions,
     secrets: &mut dyn SecretProvider,
 ) -> Result<(ReadArchive, Written<'a>), Error> {
@@ -144,15 +145,13 @@ pub(super) fn read<'a>(
     let extractor = Extractor {
         tree: &mut tree,
         error: &mut error,
-        verifier: new_verifier(&reader, options, &mut no_secrets),
+        verifier: SelectionVerifier::new(new_verifier(&reader, options, &mut no_secrets), lists),
         is_single_file: reader.is_single_file(),
         single_file_name: name_of_single_file(read.file_name.as_deref()),
         policy: job.policy,
         has_unknown_content: reader.has_unknown_content(),
         tar_type: None,
         is_written: false,
-        is_checked: false,
-        checked_hole_bytes: options.read.limits.hole_bytes,
     };
     let walked = reader.walk(extractor)?.try_map(|extractor| extractor.verifier.finish())?;
     (read.read_outcome, read.verified) = walked.settle().into_parts();
@@ -165,7 +164,7 @@ struct Extractor<'r, 'a> {
     tree: &'r mut Tree<'a>,
     /// Receives the error that stopped the extraction.
     error: &'r mut Option<ExtractError>,
-    verifier: Verifier<'r>,
+    verifier: SelectionVerifier<'r>,
     policy: Policy,
     has_unknown_content: bool,
     is_single_file: bool,
@@ -174,10 +173,6 @@ struct Extractor<'r, 'a> {
     tar_type: Option<u8>,
     /// Whether the content of the current member is written.
     is_written: bool,
-    /// Whether the verifier receives the current member.
-    is_checked: bool,
-    /// The size of the holes that the verifier may still receive. Unlike writing them, checking them takes time.
-    checked_hole_bytes: u64,
 }
 
 impl Extractor<'_, '_> {
@@ -210,21 +205,16 @@ impl Sink for Extractor<'_, '_> {
             return MemberAction::Stop;
         }
 
-        self.is_checked = self.is_written && !self.has_unknown_content;
+        self.verifier.entry(entry, self.is_written && !self.has_unknown_content);
         // The content of a directory in an incremental archive is a listing, which is not written.
         self.is_written &= entry.kind.is_file();
-        if self.is_checked {
-            self.verifier.entry(entry);
-        } else {
-            self.verifier.count_only(entry);
-        }
         // Other members are read too, so that a request to stop is noticed during a large one.
         MemberAction::Read
     }
 
     fn data(&mut self, chunk: &Chunk) -> ControlFlow<()> {
         self.excess(chunk)?;
-        if self.is_checked { self.verifier.data(chunk) } else { ControlFlow::Continue(()) }
+        self.verifier.data(chunk)
     }
 
     fn directory_listing(&mut self, bytes: &[u8]) {
@@ -245,15 +235,7 @@ impl Sink for Extractor<'_, '_> {
 
     fn hole(&mut self, bytes: u64) -> ControlFlow<()> {
         self.count_content(bytes);
-        if self.is_checked {
-            if let Some(left) = self.checked_hole_bytes.checked_sub(bytes) {
-                self.checked_hole_bytes = left;
-                self.verifier.hole(bytes)?;
-            } else {
-                self.is_checked = false;
-                self.verifier.end(false)?;
-            }
-        }
+        self.verifier.hole(bytes)?;
         let written = self.tree.unpacker.hole(bytes).map_err(ExtractError::from);
         self.stop_on_error(written)
     }
@@ -263,7 +245,7 @@ impl Sink for Extractor<'_, '_> {
         if self.is_single_file {
             self.tree.unpacker.flush();
         }
-        if self.is_checked { self.verifier.end(is_complete) } else { ControlFlow::Continue(()) }
+        self.verifier.end(is_complete)
     }
 
     fn segment(&mut self, segment: &Segment) {

@@ -23,6 +23,7 @@ use std::io::Write;
 
 use veritar_core::UsedSecret;
 
+use crate::compare::Record;
 use crate::digest::Digests;
 
 pub use name_filter::NameFilter;
@@ -39,6 +40,11 @@ pub trait ListTarget: Debug + Send + Sync {
     /// Starts a list, or returns `None` if it cannot be stored. `secrets` have opened the archive, and are empty if it
     /// is not encrypted.
     fn begin(&self, secrets: &[UsedSecret]) -> Option<Box<dyn PendingList>>;
+
+    /// Returns the digest of the intact archive, if the store knows that it has changed since.
+    fn digest_before_decay(&self) -> Option<Record> {
+        None
+    }
 }
 
 /// A list that is being written. It is discarded unless it is published.

@@ -373,7 +373,7 @@ impl ArchiveReader {
         Ok(Unsettled::new(self.finish(), ()).settle().outcome)
     }
 
-    fn input_error(&self, error: io::Error) -> Error {
+    pub(crate) fn input_error(&self, error: io::Error) -> Error {
         Error::Input { archive: self.outcome.archive.clone(), error }
     }
 
@@ -456,6 +456,13 @@ impl ArchiveReader {
             }
         }
         Ok(Unsettled::new(self.finish(), written))
+    }
+
+    /// Returns the kind of content that [`Self::copy_to`] does not check, although a walk of the copy could. The end of
+    /// duplicity's tars is only valid inside their layers.
+    pub(crate) fn kind_unchecked_by_copy(&self) -> Option<ContentKind> {
+        let can_be_walked = self.is_open() && !self.has_unknown_content() && !self.is_by_duplicity;
+        (can_be_walked && self.kind != ContentKind::Zip).then_some(self.kind)
     }
 
     fn copy_zip_to(mut self, out: &mut dyn io::Write) -> Result<Unsettled<io::Result<()>>, Error> {

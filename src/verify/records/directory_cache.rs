@@ -28,14 +28,11 @@ pub struct FolderChecksums {
     /// The cached lists, by the name of their file.
     lists: Mutex<BTreeMap<String, CachedList>>,
     names: Mutex<Option<DirectoryNames>>,
-    #[cfg(feature = "parity")]
     par2: super::par2_files::Par2Directories,
-    #[cfg(feature = "parity")]
     siblings: Mutex<Option<Siblings>>,
 }
 
 /// The listing of a directory in an object store, in which the user named only single objects.
-#[cfg(feature = "parity")]
 struct Siblings {
     directory: PathBuf,
     read: Instant,
@@ -76,14 +73,12 @@ pub(super) type DatedList = (Option<SystemTime>, Arc<ChecksumList>);
 
 impl FolderChecksums {
     /// Returns the PAR2 files in the directory of `file`.
-    #[cfg(feature = "parity")]
     pub(crate) fn par2_files(&self, file: &ArchivePath) -> io::Result<Arc<super::Par2Files>> {
         self.par2.in_directory_of(file)
     }
 
     /// Lists the directory of an object, and returns a path from which all its sidecar files can be found. Returns
     /// `None` if they can be found from `file` itself, or if the directory cannot be listed.
-    #[cfg(feature = "parity")]
     pub(crate) fn with_siblings(&self, file: &ArchivePath) -> Option<ArchivePath> {
         let ArchivePath::Object(object) = file else { return None };
         if object.is_listed() || object.url.is_web() {

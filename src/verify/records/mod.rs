@@ -6,7 +6,6 @@
 
 mod directory_cache;
 mod names;
-#[cfg(feature = "parity")]
 mod par2_files;
 
 use std::collections::BTreeSet;
@@ -25,7 +24,6 @@ use crate::records::names::{DIRECTORY_CHECKSUMS, RecordKind, SUFFIXES, classify_
 pub use directory_cache::FolderChecksums;
 pub(crate) use names::split_generation;
 pub use names::{RECORD_BYTES, par2_base};
-#[cfg(feature = "parity")]
 pub(crate) use par2_files::{CoveredProperty, Par2Files};
 
 /// Maximum size of a signature file. A larger `NAME.asc` may be a copy of the archive in ASCII armor.
@@ -252,7 +250,6 @@ pub fn absolute_paths(file: &Path) -> Vec<PathBuf> {
 }
 
 /// Returns the file that `file` leads to, if it is a symbolic link.
-#[cfg(feature = "parity")]
 pub(crate) fn link_target(file: &ArchivePath) -> Option<ArchivePath> {
     let link = file.file().filter(|path| path.is_symlink())?;
     link.canonicalize().ok().map(ArchivePath::File)

@@ -6,79 +6,78 @@
 use std::io::{self, Read as _};
 
 use md5::{Digest as _, Md5};
-use veritar_core::{Container, Finding, Location, code};
-use veritar_envelope::Integrity;
+use veritar_core::{ArchiveCondition, Finding, Location, code};
 use veritar_io::{ArchivePath, CHUNK_BYTES};
 
-use super::{Advice, is_damage, is_rereadable};
+use super::{Advice, is_rereadable};
 use crate::compare::{CHANGED, Comparison, POSSIBLY_CHANGED, Record, UNCHANGED};
-use crate::options::VerifyOptions;
+use crate::options::ReadOptions;
 use crate::parity::{Parity, recorded_md5};
 use crate::records::{FolderChecksums, link_target, sidecar_records};
 use crate::repair::ParityResult;
-use crate::result::Verification;
+use crate::settle::ComparedRecords;
 use crate::sidecars::compare_file;
+
+/// The evidence that the first pass has collected.
+pub(crate) struct FirstPass<'a> {
+    pub(crate) has_own_checksum: bool,
+    pub(crate) compared: &'a [Comparison],
+    pub(crate) condition: ArchiveCondition,
+}
 
 /// Compares the `files`, which are the archive or its parts.
 pub(crate) fn find_change(
-    verification: &mut Verification,
+    first: &FirstPass<'_>,
     files: &[ArchivePath],
     directories: &FolderChecksums,
-    options: &VerifyOptions,
-) {
-    let has_checksum = verification.packaging().container == Some(Container::Zip)
-        || verification.layers.iter().any(|layer| layer.integrity == Some(Integrity::Verified))
-        || verification.compared.iter().any(|comparison| comparison.agrees.is_some());
-    if has_checksum || verification.findings.iter().any(is_damage) {
-        return;
+    options: &ReadOptions,
+) -> ComparedRecords {
+    let mut found = ComparedRecords::default();
+    let has_checksum = first.has_own_checksum || first.compared.iter().any(|comparison| comparison.agrees.is_some());
+    if has_checksum || first.condition == ArchiveCondition::Damaged {
+        return found;
     }
-
     for file in files.iter().filter(|file| is_rereadable(file)) {
         let listed = directories.with_siblings(file);
-        if listed.as_ref().is_some_and(|listed| compare_with_records(verification, listed, directories, options)) {
-            continue;
+        if let Some(listed) = &listed {
+            let mut records = sidecar_records(listed, &[], directories);
+            records
+                .retain(|record| record.has_record() && first.compared.iter().all(|known| known.with != record.origin));
+            compare_with_records(listed, &records, options, &mut found);
+            if records.iter().any(Record::has_digest) {
+                continue;
+            }
         }
         let file = listed.as_ref().unwrap_or(file);
         if matches!(file, ArchivePath::Object(object) if !object.is_listed()) {
             continue;
         }
         let result = compare(file, directories, options).or_else(|| compare(&link_target(file)?, directories, options));
-        let Some((comparison, finding)) = result else { continue };
-        verification.outcome.compared.push(comparison);
-        if let Some(finding) = finding {
-            verification.outcome.add_finding(finding, options);
+        if let Some((comparison, finding)) = result {
+            found.comparisons.push(comparison);
+            found.findings.extend(finding);
         }
     }
+    found
 }
 
-/// Returns whether `file` has a recorded digest that the first pass did not know.
-fn compare_with_records(
-    verification: &mut Verification,
-    file: &ArchivePath,
-    directories: &FolderChecksums,
-    options: &VerifyOptions,
-) -> bool {
-    let mut records = sidecar_records(file, &[], directories);
-    records.retain(|record| verification.compared.iter().all(|known| known.with != record.origin));
-    records.retain(Record::has_record);
-    let findings = match compare_file(file, &records, options.read.threads) {
+fn compare_with_records(file: &ArchivePath, records: &[Record], options: &ReadOptions, found: &mut ComparedRecords) {
+    match compare_file(file, records, options.threads) {
         Ok(compared) => {
-            verification.outcome.compared.extend(compared.comparisons);
-            compared.findings
+            found.comparisons.extend(compared.comparisons);
+            found.findings.extend(compared.findings);
         }
-        Err(error) => vec![Finding::new(&code::SOURCE_NOT_COMPARED, Location::whole(), error.to_string())],
-    };
-    for finding in findings {
-        verification.outcome.add_finding(finding, options);
+        Err(error) => {
+            found.findings.push(Finding::new(&code::SOURCE_NOT_COMPARED, Location::whole(), error.to_string()))
+        }
     }
-    records.iter().any(Record::has_digest)
 }
 
 /// Returns `None` if no PAR2 file names `file`.
 fn compare(
     file: &ArchivePath,
     directories: &FolderChecksums,
-    options: &VerifyOptions,
+    options: &ReadOptions,
 ) -> Option<(Comparison, Option<Finding>)> {
     let recorded = recorded_md5(file, directories)?;
     let with = recorded.par2_file.name();
@@ -104,7 +103,7 @@ fn compare(
 
 /// Whether the PAR2 files may describe an earlier backup. A trial repair is better evidence than the modification
 /// times, which a copy can change.
-fn may_be_stale(archive: &ArchivePath, directories: &FolderChecksums, options: &VerifyOptions) -> bool {
+fn may_be_stale(archive: &ArchivePath, directories: &FolderChecksums, options: &ReadOptions) -> bool {
     let advice = Advice { archive, records: &[], directories, options, passes_own_checks: false };
     let Ok(Some(parity)) = advice.parity() else { return false };
     match trial_result(&advice, &parity) {

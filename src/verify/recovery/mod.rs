@@ -8,19 +8,19 @@ mod change;
 use std::io::{self, Cursor};
 
 use bytes::Bytes;
-use veritar_core::code::{self, Code, OnError, Severity};
-use veritar_core::{Area, Finding, KnownSecrets, Location, escaped_short, shell_quoted, to_usize};
+use veritar_core::code::{self, Code, Severity};
+use veritar_core::{ArchiveCondition, Finding, KnownSecrets, Location, escaped_short, shell_quoted, to_usize};
 use veritar_envelope::Integrity;
 use veritar_io::{ArchivePath, ReadAt};
 
 use crate::compare::Record;
-use crate::options::VerifyOptions;
+use crate::options::{ReadOptions, VerifyOptions};
 use crate::outcome::Outcome;
 use crate::parity::{Parity, ParityAssessment, ParityError};
 use crate::records::{FolderChecksums, POSTGRES_MANIFEST};
 use crate::repair::{ParityRepair, ParityResult};
 
-pub(crate) use change::find_change;
+pub(crate) use change::{FirstPass, find_change};
 
 /// Up to this size, the repair is tried in memory to find out whether the PAR2 files are stale. For a larger archive,
 /// the message just warns that they may be.
@@ -44,7 +44,8 @@ pub(crate) fn add_finding(
         return;
     }
 
-    let advice = Advice { archive, records, directories, options, passes_own_checks: passes_own_checks(outcome) };
+    let advice =
+        Advice { archive, records, directories, options: &options.read, passes_own_checks: passes_own_checks(outcome) };
     let (code, message) = match advice.check_parity_files() {
         Ok(Some(advice)) => advice,
         Ok(None) => return,
@@ -55,9 +56,8 @@ pub(crate) fn add_finding(
 
 /// Whether a finding may be caused by damage to the archive file.
 fn is_damage(finding: &Finding) -> bool {
-    let is_failure = finding.severity == Severity::Error && finding.code.on_error == OnError::Fail;
     // An unrecognised format counts as damage, because the first bytes of the archive may be lost.
-    (is_failure && !Area::of(finding.code).is_about_original_data()) || finding.code == &code::SOURCE_UNRECOGNISED
+    ArchiveCondition::of([finding]) == ArchiveCondition::Damaged || finding.code == &code::SOURCE_UNRECOGNISED
 }
 
 /// Whether the archive file has recorded digests and matches all of them. The file has then not changed since it was
@@ -83,14 +83,14 @@ struct Advice<'a> {
     archive: &'a ArchivePath,
     records: &'a [Record],
     directories: &'a FolderChecksums,
-    options: &'a VerifyOptions,
+    options: &'a ReadOptions,
     passes_own_checks: bool,
 }
 
 impl Advice<'_> {
     fn parity(&self) -> Result<Option<Parity>, ParityError> {
         let parity = Parity::search(self.archive, self.directories)?;
-        Ok(parity.map(|parity| parity.with_threads(self.options.read.threads).with_limits(&self.options.read.limits)))
+        Ok(parity.map(|parity| parity.with_threads(self.options.threads).with_limits(&self.options.limits)))
     }
 
     /// Returns the code and the message of the finding, or `None` if there are no PAR2 files.
@@ -153,7 +153,7 @@ impl Advice<'_> {
 
         let mut damaged = vec![0; to_usize(content.size())];
         content.read_padded(0, u64::MAX, &mut damaged).map_err(|error| self.read_error(error))?;
-        let (records, options) = (self.records, &self.options.read);
+        let (records, options) = (self.records, self.options);
         let repair = ParityRepair { parity, damaged: &Bytes::from(damaged), records, options };
         repair.run(&mut Cursor::new(Vec::new()), &mut KnownSecrets::default()).map(Some)
     }

@@ -90,7 +90,8 @@ impl ExpectedMembers {
             let mtime = Some(entry.mtime.seconds);
             self.0.insert(path, Expected { digest, link: entry.link.to_vec(), mtime, list_condition });
             ControlFlow::Continue(())
-        })
+        })?;
+        Ok(())
     }
 
     pub(super) fn get(&self, normalized_path: &[u8]) -> Option<&Expected> {
@@ -107,7 +108,7 @@ impl ExpectedMembers {
         let mut lines = ChecksumLines::default();
         let mut count = 0;
         for line in decode_text(list).split(|byte| *byte == b'\n') {
-            if let ChecksumLine::File(ListedFile { name, digest: Some(digest) }) = lines.line(line)
+            if let ChecksumLine::File(ListedFile { name, digest: Some(digest), .. }) = lines.line(line)
                 && !name.is_empty()
             {
                 let path = normalized(&[directory, b"/", &name].concat()).into_owned();

@@ -33,6 +33,12 @@ impl<F: NewFile> RepairJob<'_, F> {
             self.add_content_errors()?;
             return Ok(Repaired::Intact { is_checked: true });
         }
+        // A new archive would only lack the members that veritar cannot decode. An extraction still wants the others.
+        let is_only_unchecked = self.damage.iter().all(|finding| *finding.code == code::ZIP_UNSUPPORTED);
+        if check.is_zip() && is_only_unchecked && !self.has_changed && self.request.keeps_layers {
+            return Ok(Repaired::Intact { is_checked: true });
+        }
+
         let is_every_byte_valid = check.is_readable() && check.unexplained_bytes().next().is_none();
         let seems_intact = check.is_verified() && is_every_byte_valid;
         // An archive that seems intact usually needs no salvaging. The exception is a listing from the user, because

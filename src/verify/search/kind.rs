@@ -9,7 +9,7 @@ use veritar_archive::{
     ContentKind, ContentOrigin, ExpectedContent, FileName, HEAD_BYTES, Treatment, classify, treatment,
 };
 use veritar_core::code::Severity;
-use veritar_core::{KnownSecrets, Limits, SuffixReader, SuffixRole, last_suffix_role, suffix_role};
+use veritar_core::{KnownSecrets, Limits, SuffixRole, last_suffix_role, suffix_role};
 use veritar_envelope::{TrustPolicy, Unwrapped, open_layers};
 use veritar_io::{ArchivePath, MemorySource};
 
@@ -69,7 +69,8 @@ pub(crate) fn kind_by_name(path: &ArchivePath) -> Option<FileKind> {
         ExpectedContent::Archive | ExpectedContent::WrappedDump => true,
         // A file such as `x.sql.gz` may be a dump or a mere script. On a disk, its content decides. In an object
         // store, reading costs requests, and the file is almost certainly a dump.
-        ExpectedContent::WrappedPossibleDump => path.file().is_none(),
+        // Only `x.sql.asc` must be read, because it may be a signature.
+        ExpectedContent::WrappedPossibleDump => path.file().is_none() && !name.ends_with(".asc"),
         _ => false,
     };
     is_backup.then_some(FileKind::Backup)
@@ -94,7 +95,7 @@ pub(crate) fn is_named_like_record(path: &ArchivePath) -> bool {
 /// Fails if the file cannot be read.
 pub(crate) fn kind_by_content(path: &ArchivePath) -> io::Result<FileKind> {
     let name = lossy_name(path);
-    let promises_layer = promises_backup_in_rare_layer(&name);
+
     let name = FileName::new(name.as_bytes());
     let head = path.read_up_to(HEAD_BYTES as u64)?;
     match classify(name, &head, ContentOrigin::Found) {
@@ -104,19 +105,8 @@ pub(crate) fn kind_by_content(path: &ArchivePath) -> io::Result<FileKind> {
         kind @ (ContentKind::Layer | ContentKind::PossibleLayer) => {
             kind_inside_layers(path, name.inside_layers(), kind)
         }
-        // The job has failed before it wrote the layer.
-        _ if promises_layer && !records::is_detached_signature(path) => Ok(FileKind::Backup),
         kind => Ok(role(kind, name)),
     }
-}
-
-/// Whether a name such as `site.tar.asc` or `shop.sql.zstd` is that of a backup inside a layer. [`FileName`] does not
-/// know these suffixes, because it also names what is stored.
-fn promises_backup_in_rare_layer(name: &str) -> bool {
-    let Some((stem, suffix)) = name.rsplit_once('.') else { return false };
-    let is_layer = matches!(suffix_role(suffix.as_bytes()), Some(SuffixRole::Layer(_)));
-    let is_rare = SuffixReader::Classifier.role(suffix.as_bytes()).is_none();
-    is_layer && is_rare && FileName::new(format!("{stem}.gz").as_bytes()).promise().is_backup()
 }
 
 /// Whether local SQL that begins with `head` has rows, and ends as no complete script does.

@@ -25,9 +25,8 @@ use evidence::{Candidates, Head, has_chosen_sizes, is_round_size, short_inner_pa
 use names::{PartName, Style};
 
 pub(crate) use report::put_missing_parts_first;
-pub use sidecars::{
-    detached_signatures, paths_in_checksum_lists, records_in_shared_lists, sidecar_paths, sidecar_records,
-};
+pub(crate) use sidecars::detached_signatures;
+pub use sidecars::{paths_in_checksum_lists, records_in_shared_lists, sidecar_paths, sidecar_records};
 
 /// The search for further parts ends after this many missing names in a row. The archive is then reported as truncated.
 /// A small number keeps unrelated files out of the set, and saves requests to object stores.

@@ -64,7 +64,7 @@ pub fn sidecar_records(archive: &ArchivePath, certificates: &[Vec<u8>], lists: &
 }
 
 /// Reads only the detached signatures.
-pub fn detached_signatures(archive: &ArchivePath, certificates: &[Vec<u8>]) -> Vec<Record> {
+pub(crate) fn detached_signatures(archive: &ArchivePath, certificates: &[Vec<u8>]) -> Vec<Record> {
     let Some(split) = SplitArchive::find(archive) else { return records::detached_signatures(archive, certificates) };
     let mut found = split.records(certificates, &FolderChecksums::default());
     found.retain(|record| record.signatures().is_some());
@@ -87,10 +87,7 @@ pub fn sidecar_paths(archive: &ArchivePath, lists: &FolderChecksums) -> Vec<Arch
 }
 
 fn sidecars_of_file(file: &ArchivePath, lists: &FolderChecksums) -> impl Iterator<Item = ArchivePath> + use<> {
-    let paths = records::sidecar_paths(file, lists);
-    #[cfg(feature = "parity")]
-    let paths = paths.chain(crate::parity::deciding_par2_file(file, lists));
-    paths
+    records::sidecar_paths(file, lists).chain(crate::parity::deciding_par2_file(file, lists))
 }
 
 /// Reads the digests of `archive` and its parts from the checksum lists that cover its entire directory.

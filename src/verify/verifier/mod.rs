@@ -7,6 +7,7 @@
 //! a layer or manifest of an image in a container registry.
 
 mod contents;
+mod selection;
 mod stated_digest;
 
 use std::collections::VecDeque;
@@ -38,6 +39,8 @@ use crate::secret_members::SecretMembers;
 use crate::survey::{Survey, SurveyRequest};
 use contents::MemberPlace;
 use stated_digest::digest_fault;
+
+pub(crate) use selection::{ListComparison, SelectionVerifier};
 
 /// The results that a [`Verifier`] collected from the members of an archive.
 #[derive(Default)]
@@ -215,11 +218,6 @@ impl<'s> Verifier<'s> {
     /// Leaves out the content checks for members outside `directory`, which ends with a slash.
     pub(crate) fn check_content_only_below(&mut self, directory: &'static [u8]) {
         self.complete_files_prefix = directory;
-    }
-
-    /// Counts a member that is not checked. Call this in place of [`Sink::entry`].
-    pub(crate) fn count_only(&mut self, entry: &Entry<'_>) {
-        self.inventory.count(entry);
     }
 
     /// Gives the census an item for each of these paths.
@@ -575,9 +573,12 @@ impl Sink for Verifier<'_> {
         let needs_digest = waiting == Waiting::ProbeResults;
         if needs_digest || !requests.is_empty() {
             let results: Vec<_> = requests.into_iter().zip(self.probes.end(is_complete)).collect();
-            results.iter().for_each(|(_, result)| self.facts.census.add_probed(&path, result));
-            if let Some(file) = self.single_file {
-                results.iter().for_each(|(_, result)| self.databases.add_probed(&path, file, result));
+            for (_, result) in &results {
+                self.facts.census.add_probed(&path, result);
+                self.purposes.hollow.add_probed(result);
+                if let Some(file) = self.single_file {
+                    self.databases.add_probed(&path, file, result);
+                }
             }
             // The bytes that probes have decompressed count against the limit for the entire archive.
             let unpacked = results.iter().map(|(_, result)| result.unpacked_bytes).sum();

@@ -128,7 +128,11 @@ fn a_backup_is_only_called_intact_if_it_matches_its_checksum_list() {
         let report = shell.ok(AUDIT);
         let row = report.lines().find(|line| line.trim_start().starts_with("newest")).unwrap();
         assert_eq!(row.contains("intact"), matches_list, "{report}");
-        assert_eq!(row.contains("possibly damaged"), !matches_list, "{report}");
+        assert_eq!(
+            row.contains(if edit.starts_with("rm") { "possibly incomplete" } else { "possibly damaged" }),
+            !matches_list,
+            "{report}"
+        );
 
         let quiet_report = shell.ok(&format!("{AUDIT} --quiet"));
         assert_eq!(quiet_report.is_empty(), matches_list, "{quiet_report}");

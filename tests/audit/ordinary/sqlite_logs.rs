@@ -62,7 +62,7 @@ fn a_database_that_has_left_its_rows_in_its_log_causes_a_warning() {
 
     let warnings =
         |file: &str| shell.ok(&format!("veritar verify --allow-unknown {file}")).matches("[dump/no-rows]").count();
-    assert_eq!(["bare.db", "live.db", "unused.db"].map(warnings), [1, 0, 0]);
+    assert_eq!(["bare.db", "live.db", "unused.db"].map(warnings), [1, 0, 1]);
     for (files, expected) in [
         ("cp bare.db d", 1),
         ("cp bare.db unused.db d", 1),

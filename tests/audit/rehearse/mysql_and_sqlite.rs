@@ -135,7 +135,7 @@ fn sqlite_dumps_pass_only_if_sqlite_loads_them() {
         sqlite3 live 'pragma ignore_check_constraints = on' "insert into [My t] values (9, 'hunter2')" .dump > db.sql
         sqlite3 -bail copy < db.sql 2> log || verdict db.sql"#
 ));
-    assert_eq!(out, "0\n2\n2\n3 rehearse/not-possible\n1 rehearse/sql-error\n");
+    assert_eq!(out, "0\n2\n2\n3 dump/no-definitions rehearse/not-possible\n1 rehearse/sql-error\n");
 }
 
 #[test]

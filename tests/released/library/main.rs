@@ -15,3 +15,4 @@ mod d334833e;
 mod d4bcdae;
 mod r151b9d59;
 mod r9724685b;
+mod unreleased;

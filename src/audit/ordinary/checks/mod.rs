@@ -3,6 +3,7 @@
 //! A series is only ready if each of the checks has returned its piece of the [`Evidence`]. A check that cannot do so
 //! reports an error instead.
 
+mod older;
 mod rehearsals;
 
 use std::collections::{BTreeMap, BTreeSet};
@@ -14,7 +15,7 @@ use veritar_core::{
     shell_quoted,
 };
 use veritar_history::document::ArchiveRecord;
-use veritar_history::{CLOCK_TOLERANCE, ChainLink, Schedule, TimeSource, intended_path};
+use veritar_history::{CLOCK_TOLERANCE, ChainLink, Schedule, TimeSource};
 
 use super::backup::{self, Backup, Condition};
 use super::chain_gaps::{self, ChainGap};
@@ -204,7 +205,7 @@ impl<'a> Checks<'a> {
         let size = self.check_size(position);
         let recent = self.check_age(newest);
         self.report_unreadable(position);
-        self.report_damaged(position);
+        self.report_older_failures(position);
         self.check_rehearsals(newest);
         self.report_other_machine(newest);
         self.report_changed_files(newest);
@@ -477,33 +478,6 @@ impl<'a> Checks<'a> {
         }
     }
 
-    fn report_damaged(&mut self, newest: usize) {
-        let older = self.backups.iter().take(newest).rev().filter(|backup| !backup.is_deleted);
-        let describe = |backup: &Backup| match &backup.condition {
-            Condition::Failed(problem) => {
-                Some(format!("{} does not pass: {}", escaped_short(backup.path.as_bytes()), problem.reason))
-            }
-            _ => None,
-        };
-        let mut messages: Vec<String> = older.filter_map(describe).collect();
-        if messages.len() > MAX_REPEATED + 1 {
-            let more = messages.split_off(MAX_REPEATED).len();
-            messages.push(format!("{more} more archives do not pass; `veritar verify` lists them"));
-        }
-        // A second file of the newest run, such as its copy in `weekly`, is not old. A repeated attempt is.
-        let is_twin = |[before, last]: &[Backup; 2]| {
-            before.start() == last.start()
-                && !before.is_deleted
-                && describe(before).is_some()
-                && intended_path(&before.path) == before.path
-        };
-        let mut has_bad_twin = self.backups.get(..=newest).and_then(<[Backup]>::last_chunk).is_some_and(is_twin);
-        for message in messages {
-            let severity = if std::mem::take(&mut has_bad_twin) { Severity::Warning } else { Severity::Info };
-            self.add(finding(&code::AUDIT_OLDER_DAMAGED, message).with_severity(severity));
-        }
-    }
-
     /// Checks the age and the file size of a backup whose format veritar cannot read.
     fn check_unread(&mut self, newest: &Backup) {
         if self.check_age(newest).is_some() {
@@ -535,18 +509,17 @@ impl<'a> Checks<'a> {
     /// Copies the warnings about the newest archive, and says if no rules have checked that it is complete.
     fn repeat_warnings(&mut self, newest: &Backup, record: &ArchiveRecord) {
         let name = newest.name();
-        let warnings = record.findings.iter().filter(|finding| finding.severity == Severity::Warning);
+        let warnings = record.problems().filter(|finding| finding.severity == Severity::Warning);
         // The audit has already checked what the warning about an incremental archive asks for.
         let warnings = warnings.filter(|finding| finding.code != code::TAR_INCREMENTAL.id);
-        let (about_loss, others): (Vec<_>, Vec<_>) = warnings.partition(|warning| backup::warns_of_data_loss(warning));
-        for warning in about_loss.into_iter().chain(others).take(MAX_REPEATED) {
-            let subject = match warning.unnamed_member() {
-                Some(member) => format!("{name}: {member}"),
-                None => name.clone(),
-            };
-            self.findings.push(repeated(warning, &subject));
+        // Many warnings with one code must not hide another, because only that one may be alarming.
+        let mut codes = BTreeSet::new();
+        for (position, warning) in warnings.enumerate() {
+            let is_new_code = codes.insert(&warning.code);
+            if position < MAX_REPEATED || (is_new_code && warning.kind().is_about_lost_data()) {
+                self.findings.push(repeated(warning, &name));
+            }
         }
-
         if record.rules.iter().all(|rules| rules.product == "any") {
             let message = "completeness was not checked, because no rules match this backup".to_owned();
             self.add(finding(&code::AUDIT_COMPLETENESS_UNKNOWN, message));

@@ -22,12 +22,12 @@ use veritar_core::{SecretProvider, UsedSecret};
 use veritar_io::{ArchivePath, map_in_parallel};
 use veritar_report::ShownArchive;
 use veritar_verify::{
-    Error, FolderChecksums, LIST_FORMAT, ListTarget, ListedFile, PendingList, ReadOptions, StoreKey, StoredList,
-    Verification, VerifyOptions,
+    Error, FolderChecksums, LIST_FORMAT, ListTarget, ListedFile, PendingList, ReadOptions, Record, StoreKey,
+    StoredList, Verification, VerifyOptions,
 };
 
 use super::storage::{FirstError, ResultStorage};
-use super::{MAX_AGE, PARALLEL_REQUESTS, ReadSettings, file_stem, inputs};
+use super::{MAX_AGE, PARALLEL_REQUESTS, ReadSettings, decay, file_stem, inputs};
 use crate::error::AuditError;
 use file::{Body, Header, OpenFile};
 use keys::{Keys, Lock};
@@ -44,6 +44,8 @@ const MAX_OVERVIEW_BYTES: u64 = 64 << 20;
 /// The stored lists and overviews, as one run sees them.
 pub struct Catalog {
     storage: ResultStorage,
+    /// The entries of audits, unless this run is an audit and compares their digests itself.
+    verdicts: Option<ResultStorage>,
     keys: Keys,
     checksums: Arc<FolderChecksums>,
     /// The digest of the settings that a list depends on.
@@ -82,7 +84,9 @@ impl Catalog {
     /// # Errors
     /// The location cannot be used, or other users could forge results in it.
     pub fn open(place: &ArchivePath, options: &ReadOptions) -> Result<Option<Arc<Self>>, AuditError> {
-        let opened = Self::within(&ResultStorage::open(place)?, options, Arc::default());
+        let results = ResultStorage::open(place)?;
+        let opened = Self::within(&results, options, Arc::default())
+            .map(|catalog| catalog.map(|catalog| Arc::new(Self { verdicts: Some(results), ..catalog })));
         opened.map_err(|error| AuditError::Usage(format!("failed to open the stored results in {place}: {error}")))
     }
 
@@ -90,19 +94,20 @@ impl Catalog {
         results: &ResultStorage,
         options: &ReadOptions,
         checksums: Arc<FolderChecksums>,
-    ) -> io::Result<Option<Arc<Self>>> {
+    ) -> io::Result<Option<Self>> {
         // A signature must be checked against the bytes, and salvaging is for damaged archives, which have no list.
         if options.salvage || !options.trust.certificates.is_empty() {
             return Ok(None);
         }
-        Ok(Some(Arc::new(Self {
+        Ok(Some(Self {
+            verdicts: None,
             storage: results.subdirectory(DIRECTORY, Readers::Owner)?,
             keys: Keys::default(),
             checksums,
             list_settings: inputs::list_settings(options),
             has_grown: AtomicBool::new(false),
             error: FirstError::default(),
-        })))
+        }))
     }
 
     /// Returns the entry of an archive. A pipe or a directory has none, and neither has a file that this user cannot
@@ -227,6 +232,13 @@ impl CatalogEntry {
         }
     }
 
+    /// Removes everything about an archive that has decayed.
+    pub fn forget(&self) {
+        for suffix in SUFFIXES {
+            self.remove(suffix);
+        }
+    }
+
     fn name(&self, suffix: &str) -> String {
         file_stem(&self.0.archive) + suffix
     }
@@ -276,6 +288,10 @@ impl std::fmt::Debug for CatalogEntry {
 }
 
 impl ListTarget for CatalogEntry {
+    fn digest_before_decay(&self) -> Option<Record> {
+        decay::digest_before_decay(self.0.catalog.verdicts.as_ref()?, &self.0.archive)
+    }
+
     fn begin(&self, secrets: &[UsedSecret]) -> Option<Box<dyn PendingList>> {
         let catalog = &self.0.catalog;
         // Hashing all members is not worth it if the list cannot be stored.

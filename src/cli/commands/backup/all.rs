@@ -23,7 +23,6 @@ use super::shared_series::{PlanEntry, find_shared_series};
 use super::{PreparedBackup, show};
 use crate::cli::args::config::{ACCEPT_LOSS, Config, SHARED_ACCEPTANCE, TypedArgs};
 use crate::cli::args::{Global, ReportFormat, files};
-use crate::cli::read::inspect::worse;
 use crate::cli::terminal::exit::{CliError, Exit};
 use crate::cli::terminal::output;
 use crate::cli::terminal::signals::Signals;
@@ -154,7 +153,7 @@ pub(super) fn run(args: &AllArgs, config: Option<&Path>) -> Result<Exit, CliErro
                     other.keep_failure_of(&backup_notifier);
                 }
             }
-            exit = worse(exit, end.exit);
+            exit = exit.worse(end.exit);
             if !result.is_success() {
                 failures += &format!("; {title} failed: {}", escaped_message(&show::reason(&result)));
             }
@@ -184,7 +183,7 @@ pub(super) fn run(args: &AllArgs, config: Option<&Path>) -> Result<Exit, CliErro
     };
     if let Err(error) = written {
         CliError::output(&error).print();
-        end.exit = worse(exit, Exit::InputOutput);
+        end.exit = exit.worse(Exit::InputOutput);
     }
     notifier.finish(&end);
     Ok(end.exit)
@@ -274,7 +273,7 @@ fn preview(backups: Vec<PlannedBackup>, keep_going: bool, signals: &Signals) -> 
             break;
         }
         writeln!(output::standard(), "[{title}]").map_err(|error| CliError::output(&error))?;
-        exit = worse(exit, prepared.preview(command.common(), signals)?);
+        exit = exit.worse(prepared.preview(command.common(), signals)?);
     }
     Ok(signals.received().map_or(exit, Exit::Signal))
 }

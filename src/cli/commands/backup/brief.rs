@@ -82,11 +82,11 @@ fn write_warnings(out: &mut dyn TextWriter, receipt: &Receipt, free_rows: usize,
         warnings.map(|warning| format!("{WARNING_LABEL}{}", escaped_message(warning))).collect();
 
     // Warnings of the verifier are only "new" once, and are otherwise stored in the report inside the receipt.
-    let findings = receipt.archive_report().into_iter().flat_map(|archive| &archive.findings);
+    let findings = receipt.archive_report().into_iter().flat_map(|archive| archive.problems());
     for finding in findings.filter(|finding| finding.severity == Severity::Warning) {
         let start = format!("{WARNING_LABEL}{}: ", finding.code);
         if !lines.iter().any(|line| line.starts_with(&start)) {
-            lines.push(format!("{start}{}", escaped_message(&finding.message)));
+            lines.push(format!("{start}{}", escaped_message(&finding.summary())));
         }
     }
 

@@ -34,6 +34,7 @@ use veritar_backup::{
     command_series, preview, receipt_of_refusal, rules_for, write_refusal_report,
 };
 use veritar_core::{KnownSecrets, Secret, SecretProvider as _, escaped_message, escaped_path};
+use veritar_history::document::Overall;
 use veritar_rule::built_in_rules;
 use veritar_verify::Verdict;
 
@@ -240,8 +241,7 @@ fn exit_code(result: &BackupResult, signals: &Signals) -> Exit {
     }
     match (result.errors.first(), result.outcome.as_ref().map(|outcome| outcome.verdict)) {
         (Some(error), _) => error_exit_code(error),
-        (None, Some(Verdict::Fail)) => Exit::Fail,
-        (None, Some(Verdict::Inconclusive)) => Exit::Inconclusive,
+        (None, Some(verdict)) if verdict != Verdict::Pass => Overall::from(verdict).into(),
         (None, _) => Exit::InputOutput,
     }
 }

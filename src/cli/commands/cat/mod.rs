@@ -12,7 +12,7 @@ use veritar_core::{Charset, composed, escaped, escaped_message, normalized, unes
 use veritar_io::ArchivePath;
 use veritar_report::listed_name;
 use veritar_verify::{
-    Archive, ArchiveReader, ExpectedMembers, ReadOptions, SimilarPaths, assess_members, write_salvaged_tar,
+    ArchiveReader, ExpectedMembers, ReadOptions, Reliance, SimilarPaths, assess_members, write_salvaged_tar,
 };
 
 use crate::cli::args::archive_path::file_parser;
@@ -105,7 +105,18 @@ pub(crate) fn run(args: &Cat) -> Result<Exit, CliError> {
         };
         let archive = files.open(&options);
         let _bar = inspect::progress_bar(&archive, &args.reading, &options);
-        let read = inspect::read(archive, &names.inside, &options, &mut secrets, new_writer, finish)?;
+        let read = inspect::read_with(
+            archive,
+            Reliance::Content,
+            &names.inside,
+            &options,
+            &mut secrets,
+            |archive, secrets| {
+                let reader = ArchiveReader::open(archive, &options, secrets)?;
+                let writer = new_writer(&reader);
+                reader.read_checked(writer, finish, &options)
+            },
+        )?;
 
         if let Some(copy) = unwritten {
             wanted = copy;
@@ -117,7 +128,8 @@ pub(crate) fn run(args: &Cat) -> Result<Exit, CliError> {
         }
     };
     let archive_name = inspected.archive.as_ref().map(|archive| archive.outcome.archive.clone()).unwrap_or_default();
-    let (exit, written) = inspected.conclude();
+    let (condition, written) = inspected.conclude();
+    let exit = Exit::from(condition);
     let Some(writer) = written else { return Ok(exit) };
 
     // Messages show the name as it was typed, so its backslashes are not escaped again.
@@ -128,7 +140,7 @@ pub(crate) fn run(args: &Cat) -> Result<Exit, CliError> {
             "{path} is in the archive {count} times, and the last one was not written; save the archive to a file, and \
              run this command on that"
         ));
-        return Ok(inspect::worse(exit, Exit::Inconclusive));
+        return Ok(exit.worse(Exit::Inconclusive));
     }
     if writer.is_file {
         if count > 1 {
@@ -154,7 +166,7 @@ pub(crate) fn run(args: &Cat) -> Result<Exit, CliError> {
     if let Some(directory) = writer.directory {
         print_extraction(&args.archive, &args.volumes, &args.reading, &directory);
     }
-    Ok(if exit == Exit::Pass { Exit::Fail } else { exit })
+    Ok(exit.or_not_found())
 }
 
 fn print_similar(similar: &SimilarPaths) {
@@ -178,25 +190,20 @@ fn write_tar(args: &Cat, files: &ArchiveFiles, options: &ReadOptions) -> Result<
         ));
     }
     let mut secrets = Secrets::gather(&args.reading.keys, files.has_standard_input())?;
-    let archive = if let [only] = files.paths() { Archive::of(only) } else { files.open(options) };
-    let reader = ArchiveReader::open_to_restore(archive, options, &mut secrets, None)?;
-    let salvaged = reader.salvaged().filter(|archive| reader.is_open() || archive.is_damaged());
-    let outcome = match salvaged {
-        Some(archive) => {
-            let assessment = assess_members(archive, &ExpectedMembers::default(), options)?;
+    let read =
+        inspect::read_with(files.open(options), Reliance::Content, &[], options, &mut secrets, |archive, secrets| {
+            let reader = ArchiveReader::open_to_restore(archive, options, secrets, None)?;
+            let Some(salvaged) = reader.salvaged().filter(|archive| reader.is_open() || archive.is_damaged()) else {
+                return reader.copy_checked(&mut TerminalGuard::new(output::raw()), output_error, options);
+            };
+            let assessment = assess_members(salvaged, &ExpectedMembers::default(), options)?;
             let mut out = TerminalGuard::new(output::buffered());
-            let written = write_salvaged_tar(archive, &assessment, options, &mut out);
+            let written = write_salvaged_tar(salvaged, &assessment, options, &mut out);
             written.and_then(|_| out.flush()).map_err(|error| output_error(&error))?;
-            reader.walk(SkipAllSink)?.settle().outcome
-        }
-        None => {
-            let written = reader.copy_to(&mut TerminalGuard::new(output::raw()))?;
-            written.try_map(|written| written.map_err(|error| output_error(&error)))?.settle().outcome
-        }
-    };
-    inspect::warn_if_untrusted(&outcome);
-    inspect::report(&outcome, ArchiveCount::One);
-    Ok(inspect::exit(outcome.all_findings()))
+            reader.read(SkipAllSink, |_| Ok(()))
+        })?;
+    let (condition, _) = read.report(ArchiveCount::One)?.conclude();
+    Ok(condition.into())
 }
 
 /// The member that the user has named. A name with escape sequences, such as `a\x2db`, can stand for two paths: the

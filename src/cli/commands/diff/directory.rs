@@ -19,7 +19,6 @@ use veritar_verify::{
 use super::patterns::warn_unless_relative;
 use super::{Diff, Side, SideContent, SideReader, ignored};
 use crate::cli::args::{ReportFormat, options};
-use crate::cli::read::inspect;
 use crate::cli::terminal::exit::{CliError, Exit};
 use crate::cli::terminal::output;
 use crate::cli::terminal::progress::{Bar, BatchProgress};
@@ -53,7 +52,7 @@ pub(super) fn run(
     }
     // If a limit or an unsupported format stopped the reading, the unread members would seem to be missing.
     if reader.last_read.is_partial && reader.exit != Exit::Fail {
-        return Ok(inspect::worse(reader.exit, Exit::Inconclusive));
+        return Ok(reader.exit.worse(Exit::Inconclusive));
     }
 
     let receipt = matching_receipt(archive, &reader.last_read.digests);
@@ -84,7 +83,7 @@ pub(super) fn run(
         }
         Err(error) => report_error(error, archive, directory, &reader),
     };
-    Ok(inspect::worse(reader.exit, exit))
+    Ok(reader.exit.worse(exit))
 }
 
 /// Opens the archive or listing.
@@ -145,11 +144,7 @@ fn write(args: &Diff, compared: &ComparedDirectory<'_>) -> Result<Exit, CliError
         }
     };
     written.map_err(|error| CliError::output(&error))?;
-    Ok(match result {
-        Completeness::Complete => Exit::Pass,
-        Completeness::Incomplete => Exit::Fail,
-        Completeness::Undecided => Exit::Inconclusive,
-    })
+    Ok(result.into())
 }
 
 /// Prints why the comparison was impossible, and returns the exit code for that.

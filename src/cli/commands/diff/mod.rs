@@ -14,21 +14,22 @@ use std::sync::Arc;
 
 use clap::{Args as ClapArgs, ValueEnum, ValueHint};
 use veritar_audit::CatalogEntry;
-use veritar_core::{Entry, code};
+use veritar_core::{ArchiveCondition, Entry, code};
 use veritar_io::ArchivePath;
 use veritar_report::{Compared, ComparedSides, DiffResult, write_diff, write_diff_document};
 use veritar_verify::{
-    Archive, ComparedMember, ContentHasher, ContentSummary, Digests, Error, FolderChecksums, HashAlgorithms,
-    MemberComparison, MemberDigester, PathFilter, Progress, Property, ReadOptions, ReadOutcome, Record, StoredList,
-    StoredMember, TooManyMembers, WithUnchanged, sidecar_records,
+    Archive, ComparedMember, ContentHasher, ContentSummary, Digests, Error, HashAlgorithms, MemberComparison,
+    MemberDigester, PathFilter, Progress, Property, ReadOptions, ReadOutcome, Record, Reliance, StoredList,
+    StoredMember, TooManyMembers, WithUnchanged,
 };
 
 use crate::cli::args::archive_path::path_parser;
 use crate::cli::args::results::ResultsArgs;
 use crate::cli::args::secrets::Secrets;
 use crate::cli::args::{ReadArgs, ReportFormat, options};
+use crate::cli::read::archive_files::ArchiveFiles;
 use crate::cli::read::inspect::{self, ArchiveCount};
-use crate::cli::read::member_source::{MemberSource, SavedListing, SourceKind};
+use crate::cli::read::member_source::{MemberSource, SavedListing, SourceKind, warn_about_listed_archive};
 use crate::cli::read::stored::Stored;
 use crate::cli::terminal::exit::{CliError, Exit};
 use crate::cli::terminal::output;
@@ -142,7 +143,16 @@ pub(crate) fn run(args: &Diff) -> Result<Exit, CliError> {
     let secrets = Secrets::gather(&args.reading.keys, args.old.is_standard_input() || args.new.is_standard_input())?;
     let stored = &Stored::open(&args.stored, &args.reading, &options)?;
     let last_read = ReadFacts::default();
-    let reader = SideReader { args, options, secrets, stored, exit: Exit::Pass, last_read, unchanged_to: None };
+    let reader = SideReader {
+        args,
+        options,
+        secrets,
+        stored,
+        exit: Exit::Pass,
+        condition: ArchiveCondition::Intact,
+        last_read,
+        unchanged_to: None,
+    };
     let (exit, archives) = match archive_and_directory {
         Some((archive, directory)) => (directory::run(reader, archive, directory, &filter)?, 1),
         None => (compare_sides(reader, &filter)?, 2),
@@ -155,9 +165,11 @@ fn compare_sides(mut reader: SideReader<'_>, filter: &PathFilter) -> Result<Exit
     let args = reader.args;
     let (old, new) = (Side::open(&args.old, &reader)?, Side::open(&args.new, &reader)?);
     let (old_name, new_name) = (old.name.clone(), new.name.clone());
-    let show = |compared, exit| -> Result<Exit, CliError> {
-        let sides = ComparedSides { old: &old_name, new: &new_name, compared, is_damaged: exit != Exit::Pass };
-        Ok(inspect::worse(exit, write(args, &sides)?))
+    let show = |compared, reader: &SideReader<'_>| -> Result<Exit, CliError> {
+        let SideReader { exit, condition, .. } = *reader;
+        let sides =
+            ComparedSides { old: &old_name, new: &new_name, compared, has_errors: exit != Exit::Pass, condition };
+        Ok(exit.worse(write(args, &sides)?))
     };
 
     // A receipt has only one digest of all members, so the other side is reduced to the same digest.
@@ -171,7 +183,7 @@ fn compare_sides(mut reader: SideReader<'_>, filter: &PathFilter) -> Result<Exit
         let old = reader.content(old, receipt.hashes)?;
         let new = reader.content(new, receipt.hashes)?;
         let (Some(old), Some(new)) = (old, new) else { return Ok(reader.exit) };
-        return show(Compared::Content(old, new), reader.exit);
+        return show(Compared::Content(old, new), &reader);
     }
 
     let comparison = Rc::new(RefCell::new(MemberComparison::new(ignored(args), reader.options.limits.compared_bytes)));
@@ -183,7 +195,7 @@ fn compare_sides(mut reader: SideReader<'_>, filter: &PathFilter) -> Result<Exit
         return Ok(reader.exit);
     }
     let differences = comparison.take().finish(filter);
-    show(Compared::Members(&differences), reader.exit)
+    show(Compared::Members(&differences), &reader)
 }
 
 /// Returns the archive and the directory if one of the arguments is a directory, and `None` if neither is.
@@ -247,11 +259,7 @@ fn write(args: &Diff, sides: &ComparedSides<'_>) -> Result<Exit, CliError> {
         }
     };
     written.map_err(|error| CliError::output(&error))?;
-    Ok(match result {
-        DiffResult::Same => Exit::Pass,
-        DiffResult::Different => Exit::Fail,
-        DiffResult::Undecided => Exit::Inconclusive,
-    })
+    Ok(result.into())
 }
 
 /// One of the two inputs, OLD or NEW.
@@ -260,8 +268,7 @@ struct Side {
     content: SideContent,
     /// The place of an archive in the stored results.
     entry: Option<CatalogEntry>,
-    /// The recorded digests that an archive is compared with.
-    records: Vec<Record>,
+    path: ArchivePath,
 }
 
 enum SideContent {
@@ -279,20 +286,14 @@ impl Side {
         let source = MemberSource::open(path)?;
         source.warn_if_signature_is_required(options);
         let content = match source.kind {
-            SourceKind::Archive => SideContent::Archive(Box::new(source.into_archive(options))),
+            SourceKind::Archive => SideContent::Archive(Box::new(source.into_archive())),
             SourceKind::Listing => SideContent::Listing(source.into_listing()),
             SourceKind::Json => {
                 let summary = ContentSummary::from_json(&source.into_bytes(options::REPORT_BYTES)?);
                 SideContent::Summary(summary.map_err(|reason| CliError::Usage(format!("{path}: {reason}")))?)
             }
         };
-        // Without certificates, signatures have no record. The archive already has those that are needed.
-        let mut records = match content {
-            SideContent::Archive(_) => sidecar_records(path, &[], &FolderChecksums::default()),
-            SideContent::Listing(_) | SideContent::Summary(_) => Vec::new(),
-        };
-        records.retain(Record::has_record);
-        Ok(Self { name: path.name(), content, entry, records })
+        Ok(Self { name: path.name(), content, entry, path: path.clone() })
     }
 
     fn summary(&self) -> Option<ContentSummary> {
@@ -308,6 +309,8 @@ struct SideReader<'a> {
     stored: &'a Stored,
     /// The worst exit code so far.
     exit: Exit,
+    /// The worst condition of the sides so far.
+    condition: ArchiveCondition,
     /// The facts about the archive that was read last. A listing leaves them unchanged.
     last_read: ReadFacts,
     /// Receives the files that an incremental archive only lists.
@@ -350,7 +353,7 @@ impl SideReader<'_> {
         })?;
         if is_too_large {
             self.print_memory_limit();
-            self.exit = inspect::worse(self.exit, Exit::Inconclusive);
+            self.exit = self.exit.worse(Exit::Inconclusive);
         }
         Ok(is_read && !is_too_large)
     }
@@ -402,7 +405,9 @@ impl SideReader<'_> {
             return Ok(None);
         };
         let Some((list, time)) = entry.members(&mut self.secrets)? else { return Ok(None) };
-        Ok(list.compared_with(&side.records).inspect(|_| self.stored.count_answer(time)))
+        let mut records = ArchiveFiles::new(&side.path, &[])?.records(&[]);
+        records.retain(Record::has_record);
+        Ok(list.compared_with(&records).inspect(|_| self.stored.count_answer(time)))
     }
 
     /// Calls `select` for each member, and passes each selected value to `receive` with the digests of the member's
@@ -419,10 +424,12 @@ impl SideReader<'_> {
             SideContent::Archive(archive) => *archive,
             SideContent::Summary(_) => return Ok(false),
             SideContent::Listing(listing) => {
-                listing.read(|entry, digests| match select(entry) {
+                let condition = listing.read(|entry, digests| match select(entry) {
                     Some(value) => receive(value, Some(digests)),
                     None => ControlFlow::Continue(()),
                 })?;
+                warn_about_listed_archive(&name, condition);
+                self.condition = self.condition.max(condition);
                 return Ok(true);
             }
         };
@@ -438,21 +445,22 @@ impl SideReader<'_> {
             };
             list.replay_with_unchanged(None, &mut add, &add_unchanged)?.try_map(|_| Ok::<_, CliError>(()))?.into()
         } else {
-            let archive = archive.compared_with(side.records).listed_in(side.entry.as_ref().map(CatalogEntry::target));
+            let archive = archive.listed_in(side.entry.as_ref().map(CatalogEntry::target));
             let new_sink = |_: &_| WithUnchanged::new(MemberDigester::new(&options, select, receive), &add_unchanged);
             let finish = |all: WithUnchanged<'_, MemberDigester<_, _, _>>| {
                 all.sink.finish().map_err(|error| Error::from(error).into())
             };
-            inspect::read(archive, &inside, &options, &mut self.secrets, new_sink, finish)?
+            inspect::read(archive, Reliance::Content, &inside, &options, &mut self.secrets, new_sink, finish)?
         };
         let inspected = reading.report(ArchiveCount::Several)?;
         self.last_read = inspected.archive.as_ref().map(|archive| ReadFacts::of(&archive.outcome)).unwrap_or_default();
         // `verify` also fails such an archive, because it may have been truncated between two members.
         if inspected.findings().iter().any(|finding| finding.code == &code::TAR_END_MISSING) {
-            self.exit = inspect::worse(self.exit, Exit::Fail);
+            self.exit = self.exit.worse(Exit::Fail);
         }
-        let (exit, sink_result) = inspected.result();
-        self.exit = inspect::worse(self.exit, exit);
+        let (condition, sink_result) = inspected.result();
+        self.condition = self.condition.max(condition);
+        self.exit = self.exit.worse(condition);
         Ok(sink_result.is_some())
     }
 }

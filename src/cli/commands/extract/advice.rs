@@ -56,6 +56,7 @@ fn is_salvageable(error: &Finding) -> bool {
     let is_damage = error.code.on_error == OnError::Fail && Area::of(error.code).is_salvageable();
     let other_codes = [
         &code::SOURCE_DIGEST,
+        &code::CHECKSUM_MISMATCH,
         &code::TAR_ZEROS_AT_END,
         &code::SALVAGE_UNPROVED,
         &code::TAR_UNSUPPORTED_TYPE,

@@ -18,8 +18,8 @@ use veritar_core::code::Severity;
 use veritar_core::{escaped_message, escaped_path};
 use veritar_io::ArchivePath;
 use veritar_verify::{
-    Archive, ArchiveInput, ExtractError, ExtractOptions, FolderChecksums, PathFilter, Record, SalvageRequest,
-    extract_into, extract_salvaged, sidecar_records, staging_for,
+    Archive, ArchiveInput, ExtractError, ExtractOptions, PathFilter, Record, SalvageRequest, extract_into,
+    extract_salvaged, staging_for,
 };
 
 use crate::cli::args::archive_path::file_parser;
@@ -263,7 +263,7 @@ pub(crate) fn run(args: &ExtractArgs, typed: &[OsString]) -> Result<Exit, CliErr
             let request = SalvageRequest {
                 archive: &args.archive,
                 volumes: &files.paths()[1..],
-                records: with_sidecar_records(records.clone(), &files, options),
+                records: [records.clone(), files.records(&options.read.trust.certificates)].concat(),
                 expected: expected.clone(),
                 progress: &|step| show_step(args, step),
             };
@@ -334,14 +334,6 @@ fn extract_intact(
     };
     let again = files.can_be_read_again().then_some(&open as &dyn Fn() -> Archive);
     extract_into(staging, ArchiveInput { archive: open(), again }, options, secrets).map(Finished::of_extraction)
-}
-
-/// Adds the digests and signatures next to the archive to those that the options give.
-fn with_sidecar_records(mut records: Vec<Record>, files: &ArchiveFiles, options: &ExtractOptions) -> Vec<Record> {
-    if let [only] = files.paths() {
-        records.extend(sidecar_records(only, &options.read.trust.certificates, &FolderChecksums::default()));
-    }
-    records
 }
 
 fn show_step(args: &ExtractArgs, step: &str) {

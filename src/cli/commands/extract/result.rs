@@ -8,7 +8,6 @@ use veritar_verify::{
     Certainty, ExtractError, Extraction, MemberCounts, NewArchive, RepairChange, Salvage, Salvaged, SalvagedNames,
 };
 
-use crate::cli::read::inspect;
 use crate::cli::terminal::exit::{CliError, Exit};
 
 /// An extraction that has ended.
@@ -112,14 +111,13 @@ impl Finished {
             return *exit;
         }
         let Some(extraction) = &self.extraction else {
-            return inspect::worse(Exit::Inconclusive, inspect::exit(self.damage.iter()));
+            return Exit::Inconclusive.worse(Exit::of(&self.damage));
         };
         let by_certainty = match self.repair.as_ref().map(|repair| repair.certainty) {
-            None | Some(Certainty::Proved) => Exit::Pass,
-            Some(Certainty::Probable) => Exit::Inconclusive,
-            Some(Certainty::Partial) if self.has_only_unsupported_members() => Exit::Inconclusive,
-            Some(Certainty::Partial) => Exit::Fail,
+            None => Exit::Pass,
+            Some(Certainty::Partial) if self.has_only_unsupported_members() => Exit::of(&self.damage),
+            Some(certainty) => certainty.into(),
         };
-        inspect::worse(by_certainty, Overall::from(extraction.outcome.verdict).into())
+        by_certainty.worse(Overall::from(extraction.outcome.verdict))
     }
 }

@@ -9,7 +9,7 @@ use std::io;
 
 use anstyle::AnsiColor;
 use veritar_core::code::{self, OnError, Severity};
-use veritar_core::{Area, Finding, counted, counted_as, escaped, escaped_message, escaped_path, human_bytes};
+use veritar_core::{Area, Finding, counted, counted_as, escaped_message, escaped_path, human_bytes};
 use veritar_envelope::Undone;
 use veritar_report::{ArchiveReport, TextWriter, checks_made, missing_checksums, write_problems, write_text};
 use veritar_verify::document::ExtractionStatus;
@@ -43,8 +43,14 @@ fn write_extracted(
     counts: MemberCounts,
 ) -> io::Result<()> {
     let is_complete = finished.status() == ExtractionStatus::Extracted;
-    let with_severity = |severity| finished.findings().iter().filter(move |finding| finding.severity == severity);
-    if args.reading.effort.quiet && is_complete && with_severity(Severity::Warning).next().is_none() {
+    let mut findings: Vec<&Finding> = finished.findings().iter().collect();
+    findings.sort_by_cached_key(|finding| finding.precedence());
+    let with_severity = |severity| findings.iter().copied().filter(move |finding| finding.severity == severity);
+    if args.reading.effort.quiet
+        && is_complete
+        && finished.repair.is_none()
+        && with_severity(Severity::Warning).next().is_none()
+    {
         return Ok(());
     }
 
@@ -101,14 +107,8 @@ fn summary(counts: MemberCounts) -> String {
     parts.join(", ")
 }
 
-/// Formats a finding. The messages about the extraction itself already name their members.
 fn sentence(finding: &Finding) -> String {
-    match &finding.location.entry {
-        Some(path) if finding.code != &code::EXTRACT_REFUSED => {
-            format!("{}: {} ({})", escaped(path), escaped_message(&finding.message), finding.code.id)
-        }
-        _ => format!("{} ({})", escaped_message(&finding.message), finding.code.id),
-    }
+    format!("{} ({})", escaped_message(&finding.summary()), finding.code.id)
 }
 
 fn add_repair(text: &mut TextReport, args: &ExtractArgs, finished: &Finished, repair: &AppliedRepair) {

@@ -4,6 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use jiff::Timestamp;
 use veritar_audit::in_series;
+use veritar_core::ArchiveCondition;
 use veritar_history::Grouping;
 use veritar_io::ArchivePath;
 use veritar_report::FoundMember;
@@ -15,8 +16,6 @@ use super::member_search::ArchiveMembers;
 pub(super) struct SearchedArchive {
     pub(super) path: ArchivePath,
     pub(super) found: ArchiveMembers,
-    /// Whether it was read without errors. Only then does the absence of a member mean that it was removed.
-    pub(super) is_intact: bool,
 }
 
 /// The archive that follows another one in its series.
@@ -44,10 +43,10 @@ pub(super) fn put_in_order(archives: &mut [SearchedArchive], grouping: &Grouping
             ages.insert(member.archive, (time, position, member.archive.modified()));
         }
         for [member, next] in series.array_windows() {
-            let Some(SearchedArchive { path, found, is_intact }) = by_path.get(next.archive) else { continue };
+            let Some(SearchedArchive { path, found }) = by_path.get(next.archive) else { continue };
             let successor = Successor {
                 name: path.name(),
-                proves_absence: *is_intact && !found.may_have_others,
+                proves_absence: found.condition == ArchiveCondition::Intact && !found.may_have_others,
                 unchanged: found.unchanged.clone(),
             };
             successors.insert(member.archive.name(), successor);
@@ -68,7 +67,7 @@ pub(super) fn history(archives: Vec<SearchedArchive>, successors: &BTreeMap<Stri
 
 fn sorted_members(archives: Vec<SearchedArchive>) -> Vec<FoundMember> {
     let mut members = Vec::new();
-    for SearchedArchive { path, found, .. } in archives {
+    for SearchedArchive { path, found } in archives {
         let archive = path.name();
         for (Hit { member, line, .. }, decoded) in found.members {
             let lacks_digest = (found.is_listing || line.is_some()) && !member.is_comparable();

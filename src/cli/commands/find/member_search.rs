@@ -7,13 +7,14 @@ use std::sync::Arc;
 
 use veritar_audit::CatalogEntry;
 use veritar_core::{
-    Charset, CharsetGuesser, Entry, EntryKind, KnownSecrets, SecretProvider as _, known_size, normalized,
+    ArchiveCondition, Charset, CharsetGuesser, Entry, EntryKind, KnownSecrets, SecretProvider as _, known_size,
+    normalized,
 };
 use veritar_io::ArchivePath;
 use veritar_report::DecodedNames;
 use veritar_verify::{
     Archive, ComparedMember, DeepSearch, Digests, Error, Hit, MemberDigester, MemberTally, NameFilter, Progress, Query,
-    ReadOptions, StoredList, StoredMember, WithUnchanged, has_archive_suffix,
+    ReadOptions, Reliance, StoredList, StoredMember, WithUnchanged, has_archive_suffix,
 };
 
 use super::suggestion::{Suggestion, WiderPatterns};
@@ -64,8 +65,7 @@ pub(super) struct ArchiveMembers {
     /// Describes what could not be searched.
     pub(super) gaps: Vec<String>,
     pub(super) is_listing: bool,
-    /// Whether a part could not be read, although no damage was found.
-    pub(super) is_undecided: bool,
+    pub(super) condition: ArchiveCondition,
     pub(super) charset: Option<Charset>,
     /// The modification time of the newest member, matching or not, in seconds since 1970.
     pub(super) newest: Option<i64>,
@@ -93,7 +93,7 @@ impl MemberSearch {
         progress: &Arc<Progress>,
     ) -> Result<Searched, CliError> {
         let options = ReadOptions { progress: Arc::clone(progress), threads, ..self.options.clone() };
-        let open_again = || inspect::with_signatures(path, &options);
+        let open_again = || Archive::of(path);
         let charset = || self.names.resolve(open_again, &self.inside, &options, &mut &self.secrets);
         let entry = self.stored.entry(path);
 
@@ -110,7 +110,7 @@ impl MemberSearch {
                     source.warn_if_signature_is_required(&options);
                     return self.in_listing(path, source.into_listing()).map(Searched::Listing);
                 }
-                source.into_archive(&options)
+                source.into_archive()
             };
             let archive = archive.listed_in(entry.as_ref().map(CatalogEntry::target));
             if self.query.is_deep() || (self.query.digest.is_some() && !path.can_be_read_again()) {
@@ -129,6 +129,10 @@ impl MemberSearch {
             _ => (reading, found),
         };
         Ok(Searched::Archive(Box::new(reading), Box::new(found)))
+    }
+
+    fn reliance(&self) -> Reliance {
+        if self.query.content.is_some() || self.query.digest.is_some() { Reliance::Content } else { Reliance::Names }
     }
 
     fn in_archive(
@@ -151,7 +155,8 @@ impl MemberSearch {
         let finish = |all: WithUnchanged<'_, MemberDigester<_, _, _>>| {
             all.sink.finish().map_err(|error| Error::from(error).into())
         };
-        let reading = inspect::read(archive, &self.inside, options, &mut &self.secrets, new_sink, finish)?;
+        let reading =
+            inspect::read(archive, self.reliance(), &self.inside, options, &mut &self.secrets, new_sink, finish)?;
         Ok((reading, self.completed(found.into_inner(), tally)))
     }
 
@@ -206,7 +211,8 @@ impl MemberSearch {
             }
             Ok(())
         };
-        let reading = inspect::read(archive, &self.inside, options, &mut &self.secrets, new_sink, finish)?;
+        let reading =
+            inspect::read(archive, self.reliance(), &self.inside, options, &mut &self.secrets, new_sink, finish)?;
         Ok((reading, found))
     }
 
@@ -235,7 +241,8 @@ impl MemberSearch {
             let Some((found, tally)) = archives.get_mut(source) else { return ControlFlow::Continue(()) };
             tally.add(entry);
             // A listing does not name the unchanged files that such a directory of an incremental archive has.
-            found.may_have_others |= origin.is_damaged || (entry.kind == EntryKind::Directory && entry.stored_size > 0);
+            found.may_have_others |= entry.kind == EntryKind::Directory && entry.stored_size > 0;
+            found.condition = found.condition.max(origin.condition);
             let lacks_digest = wanted.is_some_and(|wanted| wanted.algorithm != "sha256" || digests.sha256.is_none());
             if lacks_digest && entry.kind.is_file() && entry.size > 0 && found.gaps.is_empty() {
                 found.gaps.push("its files, because a listing can only be searched by the SHA-256 in it".to_owned());

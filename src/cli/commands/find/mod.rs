@@ -14,7 +14,7 @@ use std::time::{Duration, Instant};
 
 use clap::builder::TypedValueParser as _;
 use clap::{Args as ClapArgs, ValueEnum, ValueHint};
-use veritar_core::{counted_as, escaped_message, escaped_short};
+use veritar_core::{ArchiveCondition, counted_as, escaped_message, escaped_short};
 use veritar_io::ArchivePath;
 use veritar_report::{FoundMember, TextWriter as _, write_found, write_found_document, write_found_lines};
 use veritar_verify::{
@@ -27,8 +27,8 @@ use crate::cli::args::secrets::{Secrets, SharedSecrets};
 use crate::cli::args::{CharsetArgs, ReadArgs, SearchArgs, options};
 use crate::cli::read::batch::for_each_archive;
 use crate::cli::read::cat_command::{cat_command, quoted_member};
-use crate::cli::read::inspect::{self, ArchiveCount};
-use crate::cli::read::member_source::{MemberSource, SourceKind};
+use crate::cli::read::inspect::ArchiveCount;
+use crate::cli::read::member_source::{MemberSource, SourceKind, warn_about_listed_archive};
 use crate::cli::read::stored::Stored;
 use crate::cli::read::{charset, search};
 use crate::cli::terminal::exit::{CliError, Exit};
@@ -208,13 +208,12 @@ pub(crate) fn run(args: &mut FindArgs) -> Result<Exit, CliError> {
     let started = Instant::now();
     for_each_archive(paths, threads, &args.reading.effort, None, search_archive, |path, reading| {
         let (archive_exit, archives) = report(path, reading);
-        exit = inspect::worse(exit, archive_exit);
+        exit = exit.worse(archive_exit);
         unread += usize::from(archives.is_empty());
         if let Some((_, found)) = archives.first() {
             charset::report_guess(found.charset, &path.name());
         }
-        for (path, mut found) in archives {
-            found.is_undecided = archive_exit == Exit::Inconclusive;
+        for (path, found) in archives {
             for member in &found.replaced {
                 output::print_warning(&format!(
                     "in {path}, only an earlier copy of {} matches; `cat` and `extract` take the last copy",
@@ -223,7 +222,7 @@ pub(crate) fn run(args: &mut FindArgs) -> Result<Exit, CliError> {
             }
             is_too_large |= found.is_too_large || free_bytes < found.bytes;
             free_bytes = free_bytes.saturating_sub(found.bytes);
-            searched.push(SearchedArchive { path, found, is_intact: archive_exit == Exit::Pass });
+            searched.push(SearchedArchive { path, found });
         }
         if is_too_large { ControlFlow::Break(()) } else { ControlFlow::Continue(()) }
     });
@@ -234,7 +233,7 @@ pub(crate) fn run(args: &mut FindArgs) -> Result<Exit, CliError> {
             "the matching members need more than {max_bytes} bytes of memory; use a narrower pattern, or raise the \
              limit with `--limit compared-bytes=N`"
         ));
-        return Ok(inspect::worse(exit, Exit::Inconclusive));
+        return Ok(exit.worse(Exit::Inconclusive));
     }
 
     let count = searched.len() + unread;
@@ -244,7 +243,7 @@ pub(crate) fn run(args: &mut FindArgs) -> Result<Exit, CliError> {
     let command = command_for_newest(args, &searched);
     not_searched.extend(gaps_in(&searched, args));
     if searched.iter().any(|archive| !archive.found.gaps.is_empty()) {
-        exit = inspect::worse(exit, Exit::Inconclusive);
+        exit = exit.worse(Exit::Inconclusive);
     }
     let found = history(searched, &successors);
     write(args, &found, count, unread, &not_searched, command.as_deref())?;
@@ -270,18 +269,25 @@ pub(crate) fn run(args: &mut FindArgs) -> Result<Exit, CliError> {
     {
         suggestion.print();
     }
-    Ok(if found.is_empty() && exit == Exit::Pass { Exit::Fail } else { exit })
+    Ok(if found.is_empty() { exit.or_not_found() } else { exit })
 }
 
 /// Describes the parts of the archives that were not searched.
 fn gaps_in(searched: &[SearchedArchive], args: &FindArgs) -> Vec<String> {
     let mut gaps = Vec::new();
-    for SearchedArchive { path, found, is_intact } in searched {
+    for SearchedArchive { path, found } in searched {
         gaps.extend(found.gaps.iter().map(|gap| format!("in {path}, {gap}")));
-        if found.is_undecided {
-            gaps.push(format!("what could not be read of {path}; the error above says why"));
-        } else if !is_intact && !args.salvage {
-            gaps.push(format!("the rest of {path}; after damage, try --salvage"));
+        match found.condition {
+            ArchiveCondition::Intact => {}
+            _ if found.is_listing => gaps.push(format!("any members that the listing of {path} lacks")),
+            ArchiveCondition::PossiblyDamaged => gaps.push(format!("any members that {path} has lost")),
+            ArchiveCondition::Unchecked => {
+                gaps.push(format!("what could not be read of {path}; the error above says why"))
+            }
+            ArchiveCondition::Damaged if !args.salvage => {
+                gaps.push(format!("what is damaged or lost in {path}; after damage, try --salvage"))
+            }
+            ArchiveCondition::Damaged | ArchiveCondition::Failed => {}
         }
     }
     let unopened: u64 = searched.iter().map(|archive| archive.found.unopened).sum();
@@ -305,10 +311,16 @@ fn gaps_in(searched: &[SearchedArchive], args: &FindArgs) -> Vec<String> {
 /// is none if the file could not be read or is forged.
 fn report(path: &ArchivePath, searched: Result<Searched, CliError>) -> (Exit, Vec<(ArchivePath, ArchiveMembers)>) {
     let reported = searched.and_then(|searched| match searched {
-        Searched::Listing(archives) => Ok((Exit::Pass, archives)),
-        Searched::Archive(reading, found) => {
-            let (exit, sink_result) = reading.report(ArchiveCount::Several)?.brief_result();
-            Ok((exit, sink_result.map(|()| (path.clone(), *found)).into_iter().collect()))
+        Searched::Listing(archives) => {
+            for (archive, found) in &archives {
+                warn_about_listed_archive(&archive.name(), found.condition);
+            }
+            Ok((Exit::Pass, archives))
+        }
+        Searched::Archive(reading, mut found) => {
+            let (condition, sink_result) = reading.report(ArchiveCount::Several)?.brief_result();
+            found.condition = condition;
+            Ok((condition.into(), sink_result.map(|()| (path.clone(), *found)).into_iter().collect()))
         }
     });
     reported.unwrap_or_else(|error| {
@@ -327,14 +339,14 @@ fn archives(
     search::report_excluded(found, &args.reading.effort);
     for (path, error) in &found.errors {
         output::print_error(&format!("failed to read {path}: {error}"));
-        *exit = inspect::worse(*exit, Exit::InputOutput);
+        *exit = exit.worse(Exit::InputOutput);
     }
     let mut listings = Vec::new();
     for directory in &found.empty_directories {
         let listings_here = listings_in(directory, &found.other_files);
         if listings_here.is_empty() {
             output::print_error(&format!("no archive in {directory}; check that it is the right directory"));
-            *exit = inspect::worse(*exit, Exit::Inconclusive);
+            *exit = exit.worse(Exit::Inconclusive);
         }
         listings.extend(listings_here);
     }
@@ -367,8 +379,11 @@ fn listings_in(directory: &ArchivePath, files: &[String]) -> Vec<ArchivePath> {
 
 /// Returns the command that writes a matching file of the newest intact archive. `searched` must be sorted by age.
 fn command_for_newest(args: &FindArgs, searched: &[SearchedArchive]) -> Option<String> {
-    let is_usable =
-        |archive: &&SearchedArchive| archive.is_intact && !archive.found.is_listing && archive.path.can_be_read_again();
+    let is_usable = |archive: &&SearchedArchive| {
+        archive.found.condition <= ArchiveCondition::PossiblyDamaged
+            && !archive.found.is_listing
+            && archive.path.can_be_read_again()
+    };
     searched.iter().rev().filter(is_usable).find_map(|archive| {
         let files = archive
             .found

@@ -6,7 +6,7 @@ use std::io::{self, Write};
 use veritar_archive::{MemberAction, Segment, Sink};
 use veritar_core::{Entry, Finding};
 use veritar_report::{ListedFrame, StreamedArray, frame_object, write_frame, write_json};
-use veritar_verify::ArchiveReader;
+use veritar_verify::{ArchiveReader, Reliance};
 
 use super::{List, ListFormat};
 use crate::cli::args::options;
@@ -42,13 +42,20 @@ pub(crate) fn run(args: &List, files: &ArchiveFiles) -> Result<Exit, CliError> {
         SegmentWriter { out, format: args.format, frames, path: Vec::new(), pending: None, error }
     };
     let mut secrets = Secrets::gather(&args.reading.keys, files.has_standard_input())?;
-    let inspected =
-        inspect(files.open(&options), &args.reading, &options, &mut secrets, new_writer, SegmentWriter::finish)?;
+    let inspected = inspect(
+        files.open(&options),
+        Reliance::Names,
+        &args.reading,
+        &options,
+        &mut secrets,
+        new_writer,
+        SegmentWriter::finish,
+    )?;
     if is_document {
         end_document(has_begun, &inspected.findings()).map_err(|error| CliError::output(&error))?;
     }
-    let (exit, _) = inspected.conclude();
-    Ok(exit)
+    let (condition, _) = inspected.conclude();
+    Ok(condition.into())
 }
 
 /// Completes the document of `--format json`. It has not begun if the archive could not be reached.

@@ -2,16 +2,15 @@
 
 use std::io::Write as _;
 
-use veritar_archive::{MemberAction, Sink};
-use veritar_core::Entry;
+use veritar_archive::SkipAllSink;
 use veritar_report::{layers_document, write_json_pretty, write_layers};
-use veritar_verify::{HashAlgorithms, LegacyAlgorithms};
+use veritar_verify::{HashAlgorithms, LegacyAlgorithms, Reliance};
 
 use super::{List, ListFormat};
 use crate::cli::args::options;
 use crate::cli::args::secrets::Secrets;
 use crate::cli::read::archive_files::ArchiveFiles;
-use crate::cli::read::inspect::{ArchiveCount, exit, inspect, report, worse};
+use crate::cli::read::inspect::{ArchiveCount, inspect, report};
 use crate::cli::terminal::exit::{CliError, Exit};
 use crate::cli::terminal::json_layout::JsonLayout;
 use crate::cli::terminal::output;
@@ -30,8 +29,8 @@ pub(crate) fn run(
     let (archive, digests) = files.open_hashed(&options, (volume_hashes, legacy));
 
     let mut secrets = Secrets::gather(&args.reading.keys, files.has_standard_input())?;
-    let inspected = inspect(archive, &args.reading, &options, &mut secrets, |_| SkipAll, Ok)?;
-    let Some(archive) = inspected.archive else { return Ok(inspected.outer_exit) };
+    let inspected = inspect(archive, Reliance::Names, &args.reading, &options, &mut secrets, |_| SkipAllSink, Ok)?;
+    let Some(archive) = inspected.archive else { return Ok(inspected.outer.into()) };
     let outcome = archive.outcome;
     let files: Vec<_> = digests.finish().collect();
 
@@ -47,14 +46,5 @@ pub(crate) fn run(
     };
     written.map_err(|error| CliError::output(&error))?;
     report(&outcome, ArchiveCount::One);
-    Ok(worse(inspected.outer_exit, exit(outcome.all_findings())))
-}
-
-/// Ignores all members, because only the layers are of interest.
-struct SkipAll;
-
-impl Sink for SkipAll {
-    fn entry(&mut self, _entry: &Entry<'_>) -> MemberAction {
-        MemberAction::Skip
-    }
+    Ok(inspected.outer.max(outcome.condition()).into())
 }

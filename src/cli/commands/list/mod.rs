@@ -4,6 +4,7 @@
 //! their own modules.
 
 mod frames;
+mod last_line;
 mod layers;
 mod shelf;
 mod volumes;
@@ -16,12 +17,13 @@ use clap::{Args as ClapArgs, ValueEnum, ValueHint};
 use veritar_archive::WorkerPool;
 use veritar_audit::CatalogEntry;
 use veritar_core::code::Severity;
-use veritar_core::{Finding, escaped, escaped_message};
+use veritar_core::{ArchiveCondition, Finding, escaped, escaped_message};
 use veritar_io::ArchivePath;
 use veritar_report::{FileLocator, Listed, Lister, ListingColumns, ListingError, ListingFormat, ListingSelection};
 use veritar_rule::ExtractionCheck;
 use veritar_verify::{
-    ArchiveReader, HashAlgorithms, LegacyAlgorithms, LegacyMemberHasher, MemberHasher, ReadOptions, assess_members,
+    ArchiveReader, HashAlgorithms, LegacyAlgorithms, LegacyMemberHasher, MemberHasher, ReadOptions, Reliance,
+    assess_members,
 };
 
 use crate::cli::args::archive_path::path_parser;
@@ -189,9 +191,7 @@ pub(crate) fn run(args: &List) -> Result<Exit, CliError> {
     let stored = open_results(args, digests)?;
     let (exit, selection) = list_members(args, &files, selection, digests, &mut secrets, &stored, ArchiveCount::One)?;
     stored.report(1);
-    let selection_exit = report_unmatched(&selection);
-    // If the archive could not be read to its end, an unmatched pattern does not prove that the member is absent.
-    Ok(if exit == Exit::Pass { selection_exit } else { exit })
+    Ok(report_unmatched(&selection, exit))
 }
 
 /// The digests to compute for each member, and for each archive file.
@@ -259,6 +259,7 @@ fn list_members(
 
     let source = columns.has_source.then(|| archive.name().to_owned());
     let mut is_header_written = columns.has_source;
+    let last_line = (format == ListingFormat::Jsonl && !args.anomalies).then(last_line::LastLine::default);
     // There is no reader if the members come from a stored list.
     let new_lister = |reader: Option<&ArchiveReader>| {
         let new_hasher = |_| MemberHasher::new(hashes, WorkerPool::new(hashing_threads));
@@ -267,7 +268,11 @@ fn list_members(
             hasher.expect_mapped_content();
         }
         // Listings contain no colours, so the output needs no filter that removes them.
-        let mut lister = Lister::new(Box::new(output::raw()), format.writer(columns), hasher, args.anomalies);
+        let out: Box<dyn Write> = match &last_line {
+            Some(last_line) => Box::new(last_line.clone()),
+            None => Box::new(output::raw()),
+        };
+        let mut lister = Lister::new(out, format.writer(columns), hasher, args.anomalies);
         lister.depth = reader.map(ArchiveReader::depth).unwrap_or_default();
         lister.charset = charset;
         lister.selection = selection;
@@ -307,12 +312,17 @@ fn list_members(
         let listed = finish(lister)?;
         Unreported::from(replayed.try_map(|_| Ok::<_, CliError>(listed))?).report(ArchiveCount::One)?
     } else {
-        inspect(archive, &args.reading, &options, secrets, |reader| new_lister(Some(reader)), finish)?
+        let reliance = if hashes.any() || legacy.any() { Reliance::Content } else { Reliance::Names };
+        inspect(archive, reliance, &args.reading, &options, secrets, |reader| new_lister(Some(reader)), finish)?
     };
+    if let Some(last_line) = last_line {
+        last_line.finish(inspected.condition()).map_err(|error| CliError::output(&error))?;
+    }
     let inspected = inspected.among(count);
 
     let mut findings = inspected.findings();
-    let (exit, listed) = if args.anomalies { write_general_findings(inspected, format)? } else { inspected.conclude() };
+    let (condition, listed) =
+        if args.anomalies { write_general_findings(inspected, format)? } else { inspected.conclude() };
     let Listed { extraction, selection, .. } = listed.unwrap_or_default();
     let has_problems = findings.iter().any(|finding| finding.severity != Severity::Info);
     findings.extend(extraction);
@@ -322,7 +332,7 @@ fn list_members(
     if has_problems && count == ArchiveCount::One {
         args.volumes.explain_positional(&args.archive);
     }
-    Ok((exit, selection))
+    Ok((condition.into(), selection))
 }
 
 /// Writes the remaining lines, and suggests a character set if the lister has found one.
@@ -338,15 +348,14 @@ fn finish(lister: Lister) -> Result<Listed, CliError> {
     Ok(listed)
 }
 
-/// Prints an error for each pattern that matched no member, and returns the exit code for them.
-fn report_unmatched(selection: &ListingSelection) -> Exit {
-    let mut exit = Exit::Pass;
+/// Prints an error for each pattern that matched no member, and adds that to the exit code.
+fn report_unmatched(selection: &ListingSelection, mut exit: Exit) -> Exit {
     for pattern in selection.unmatched() {
         let typed = escaped_message(&pattern.to_string_lossy());
         output::print_error(&format!(
             "--only {typed} matches no member; give a complete name or path, or use wildcards as in `'*word*'`"
         ));
-        exit = Exit::Fail;
+        exit = exit.or_not_found();
     }
     exit
 }
@@ -382,8 +391,8 @@ fn write_end(
 fn write_general_findings(
     inspected: Inspected<Listed>,
     format: ListingFormat,
-) -> Result<(Exit, Option<Listed>), CliError> {
-    let Some(archive) = inspected.archive else { return Ok((inspected.outer_exit, None)) };
+) -> Result<(ArchiveCondition, Option<Listed>), CliError> {
+    let Some(archive) = inspected.archive else { return Ok((inspected.outer, None)) };
     let (outcome, listed) = archive.into_parts();
     inspect::warn_if_untrusted(&outcome);
     let mut listed = listed.unwrap_or_default();
@@ -399,8 +408,8 @@ fn write_general_findings(
     }
     out.flush().map_err(|error| CliError::output(&error))?;
 
-    let exit = inspect::exit(outcome.all_findings().chain(&listed.extraction));
-    Ok((inspect::worse(inspected.outer_exit, exit), Some(listed)))
+    let condition = ArchiveCondition::of(outcome.all_findings().chain(&listed.extraction));
+    Ok((inspected.outer.max(condition), Some(listed)))
 }
 
 /// Adds the member's name to the message, because its line was written long before.

@@ -9,7 +9,7 @@ use veritar_verify::FoundArchives;
 use super::{List, ListFormat, ListedDigests, columns, list_members, listing_format, open_results, report_unmatched};
 use crate::cli::args::secrets::Secrets;
 use crate::cli::read::archive_files::ArchiveFiles;
-use crate::cli::read::inspect::{ArchiveCount, worse};
+use crate::cli::read::inspect::ArchiveCount;
 use crate::cli::read::search;
 use crate::cli::terminal::exit::{CliError, Exit};
 use crate::cli::terminal::output;
@@ -49,17 +49,17 @@ pub(super) fn run(
         let files = ArchiveFiles::new(path, &[])?;
         match list_members(args, &files, args.selection()?, digests, &mut secrets, &stored, ArchiveCount::Several) {
             Ok((own_exit, matched)) => {
-                exit = worse(exit, own_exit);
+                exit = exit.worse(own_exit);
                 selection.merge(&matched);
             }
             Err(error @ CliError::InputOutput(_)) => {
                 error.print();
-                exit = worse(exit, error.exit());
+                exit = exit.worse(error.exit());
             }
             Err(error) => return Err(error),
         }
     }
     stored.forget_deleted(named, &found);
     stored.report(found.paths.len());
-    Ok(if exit == Exit::Pass { report_unmatched(&selection) } else { exit })
+    Ok(if exit == Exit::Pass { report_unmatched(&selection, exit) } else { exit })
 }

@@ -12,9 +12,9 @@ use std::time::Duration;
 use clap::{Args as ClapArgs, ValueHint};
 use jiff::Timestamp;
 use veritar_audit::{
-    AuditOptions, history_error, in_series, include_failed_backups, read_rehearsals, without_rejected,
+    AuditOptions, history_error, in_series, include_failed_backups, is_alarming, read_rehearsals, without_rejected,
 };
-use veritar_core::{code, escaped_path, human_duration};
+use veritar_core::{code, escaped, escaped_path, human_duration};
 use veritar_history::document::Overall;
 use veritar_history::{Grouping, TimeSource};
 use veritar_io::ArchivePath;
@@ -31,6 +31,7 @@ use crate::cli::args::secrets::Secrets;
 use crate::cli::args::selection::{SelectionArgs, select_by_receipts};
 use crate::cli::args::{CheckArgs, GroupArgs, ReadArgs, ReportFormat, options, values};
 use crate::cli::read::batch::Batch;
+use crate::cli::read::inspect::report_findings;
 use crate::cli::read::restorable::{accepting_unknown_products, batch_of};
 use crate::cli::reports::report_file::ReportFile;
 use crate::cli::terminal::exit::{CliError, Exit};
@@ -348,7 +349,13 @@ fn finish(
         errors.extend(add_to_history(history, run).err());
     }
     let is_silent = args.reading.effort.quiet && exit == Exit::Pass && args.format == ReportFormat::Text;
-    if !is_silent {
+    if is_silent {
+        let lowered = options::verify_options(&args.checks, &args.reading, None)?.lowered_codes();
+        for rehearsal in &run.rehearsals {
+            let alarms = rehearsal.findings.iter().filter(|finding| is_alarming(finding, &lowered));
+            report_findings(alarms, &format!("{}: ", escaped(rehearsal.source.as_bytes())));
+        }
+    } else {
         let written = match args.format {
             ReportFormat::Text => write(&mut output::text(), args.format),
             ReportFormat::Json | ReportFormat::Jsonl => {
@@ -363,7 +370,7 @@ fn finish(
     }
     errors.iter().for_each(CliError::print);
     // An error in writing does not hide a failed verdict.
-    Ok(if errors.is_empty() || exit == Exit::Fail { exit } else { Exit::InputOutput })
+    Ok(if errors.is_empty() { exit } else { exit.worse(Exit::InputOutput) })
 }
 
 fn add_to_history(path: &Path, run: &RehearsalRun) -> Result<(), CliError> {

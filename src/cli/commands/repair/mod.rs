@@ -13,8 +13,8 @@ use clap::{Args, ValueHint};
 use veritar_core::{base_name, code, escaped_path};
 use veritar_io::{ArchivePath, open_file};
 use veritar_verify::{
-    Archive, FolderChecksums, ReadOptions, Repair, RepairChange, RepairError, RepairRequest, Repaired, Verification,
-    errors_in_file, repair, sidecar_records,
+    Archive, ReadOptions, Repair, RepairChange, RepairError, RepairRequest, Repaired, Verification, errors_in_file,
+    repair,
 };
 
 use crate::cli::args::archive_path::file_parser;
@@ -109,7 +109,7 @@ pub(crate) fn run(args: &RepairArgs) -> Result<Exit, CliError> {
     let options = options::read_options(&args.reading, "none", "none")?;
     let mut records = GivenRecords::new(args.digest.as_deref(), &[])?.for_archive(&args.archive);
     if records.is_empty() {
-        records = sidecar_records(&args.archive, &[], &FolderChecksums::default());
+        records = files.records(&[]);
     }
     let request = RepairRequest {
         archive: &args.archive,

@@ -1,12 +1,11 @@
 //! Derives the status, the exit code and the summary sentence of `veritar repair`, which all output formats share.
 
-use veritar_core::{Finding, code, counted};
+use veritar_core::{ArchiveCondition, Finding, code, counted};
 use veritar_envelope::Undone;
 use veritar_verify::document::RepairStatus;
 use veritar_verify::{BitEvidence, Certainty, NewArchive, RepairChange, UndoEvidence, Verification};
 
 use super::RepairArgs;
-use crate::cli::read::inspect;
 use crate::cli::terminal::exit::Exit;
 
 /// A repair that has ended.
@@ -53,25 +52,23 @@ impl Finished<'_> {
 
     pub(super) fn exit(&self) -> Exit {
         let written = match &self.ending {
-            Ending::Intact { .. } => return inspect::exit(self.damage.iter()),
+            Ending::Intact { .. } => return Exit::of(&self.damage),
             Ending::Nothing | Ending::CannotEncrypt => {
-                return inspect::worse(Exit::Inconclusive, inspect::exit(self.damage.iter()));
+                return Exit::Inconclusive.worse(Exit::of(&self.damage));
             }
             Ending::Limited(_) => return Exit::Inconclusive,
             Ending::Written(written) => written,
         };
-        let by_certainty = match written.certainty {
-            Certainty::Proved => Exit::Pass,
-            Certainty::Probable => Exit::Inconclusive,
-            Certainty::Partial => Exit::Fail,
-        };
         let errors = written.outcome.findings.iter().filter(|finding| !lacks_secret(finding));
-        inspect::worse(by_certainty, inspect::exit(errors))
+        Exit::of(errors).worse(written.certainty)
     }
 
     pub(super) fn summary(&self) -> String {
         let sentence = match &self.ending {
             Ending::Intact { .. } if self.damage.is_empty() => "no damage was found, and nothing was written",
+            Ending::Intact { .. } if ArchiveCondition::of(&self.damage) == ArchiveCondition::Unchecked => {
+                "no damage was found, but not everything could be checked; nothing was written"
+            }
             Ending::Intact { .. } => {
                 "its layers and headers are intact, so a repair cannot correct these errors; nothing was written"
             }

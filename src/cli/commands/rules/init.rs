@@ -16,7 +16,7 @@ use veritar_rule::{
     Draft, DraftError, DraftInfo, DraftMode, EndMarker, ExtractionCheck, FindingGroup, FindingTopic, Proposal,
     RuleEvaluator, RuleSelection, built_in_rules, expected_minimum, find_built_in, own_rule_set_id,
 };
-use veritar_verify::{ArchiveReader, DigestHasher, HashAlgorithms, Progress, ReadOptions};
+use veritar_verify::{Archive, ArchiveReader, DigestHasher, HashAlgorithms, Progress, ReadOptions, Reliance};
 
 use super::sources;
 use crate::cli::args::archive_path::path_parser;
@@ -111,27 +111,30 @@ fn read(
     draft: Draft,
 ) -> Result<ControlFlow<Exit, (Draft, DraftInfo)>, CliError> {
     let options = ReadOptions { progress: Arc::<Progress>::default(), ..options.clone() };
-    let archive = inspect::with_signatures(path, &options);
+    let archive = Archive::of(path);
     let _bar = Bar::start(args.reading.effort.shows_progress(), archive.name(), &BatchProgress::of(&options.progress));
     let new_drafter = |reader: &ArchiveReader| Drafter::new(&options, reader.depth(), draft);
     let inside = options::inside(&args.reading);
-    let inspected = inspect::read(archive, &inside, &options, secrets, new_drafter, Ok)?.report(count)?;
+    let inspected =
+        inspect::read(archive, Reliance::Content, &inside, &options, secrets, new_drafter, Ok)?.report(count)?;
 
-    let Some(archive) = inspected.archive else { return Ok(ControlFlow::Break(report_refusal(inspected.outer_exit))) };
+    let Some(archive) = inspected.archive else {
+        return Ok(ControlFlow::Break(report_refusal(Exit::from(inspected.outer))));
+    };
     let (outcome, drafter) = archive.into_parts();
     if outcome.is_stopped() {
         return Ok(ControlFlow::Break(report_draft_error(&DraftError::TooLarge(options.limits.draft_bytes))));
     }
     let Some(Drafter { draft, extraction, evaluator, members, depth, .. }) = drafter else {
         inspect::report(&outcome, count);
-        let exit = inspect::worse(inspected.outer_exit, inspect::exit(outcome.all_findings()));
+        let exit = Exit::from(inspected.outer).worse(Exit::of(outcome.all_findings()));
         return Ok(ControlFlow::Break(report_refusal(exit)));
     };
 
     let extraction = ExtractionFindings::new(extraction.finish(depth));
     let findings = || outcome.all_findings().chain(&extraction.others);
     inspect::report_findings(findings(), &inspect::message_prefix(&outcome, count));
-    let exit = inspect::worse(inspected.outer_exit, inspect::exit(findings()));
+    let exit = Exit::from(inspected.outer).worse(Exit::of(findings()));
     if exit != Exit::Pass {
         return Ok(ControlFlow::Break(report_refusal(exit)));
     }

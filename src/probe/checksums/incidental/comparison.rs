@@ -18,6 +18,8 @@ pub(super) enum Absence {
     Incremental,
     /// The file may be in the archive, because not all files were recorded.
     NotRecorded,
+    /// The file may be among this many that the user has not selected.
+    Unselected(usize),
 }
 
 impl Absence {
@@ -54,7 +56,7 @@ impl<'c, 'a> Comparison<'c, 'a> {
             disk,
             times,
             absence,
-            are_most_files_listed: are_most_files_listed(lists, disk, archive.skipped()),
+            are_most_files_listed: are_most_files_listed(lists, disk, archive.skipped(), absence),
             reported: HashSet::new(),
         }
     }
@@ -106,6 +108,7 @@ impl<'c, 'a> Comparison<'c, 'a> {
                 return;
             }
             Absence::Unexplained => "they were not found in the archive",
+            Absence::Unselected(_) => "they were not selected",
             Absence::Incremental => "they are not in this incremental archive",
             Absence::NotRecorded => {
                 "veritar kept no digests for them; use a rule file with `[[checksums]]` to compare them"
@@ -131,13 +134,18 @@ fn describe_unused_parts(located: &LocatedList<'_>) -> Vec<String> {
 
 /// Whether the lists together name all other regular files, or more than half of them. `disk` lacks `skipped` of these
 /// files.
-fn are_most_files_listed(lists: &[LocatedList<'_>], disk: &Disk<'_>, skipped: u64) -> bool {
+fn are_most_files_listed(lists: &[LocatedList<'_>], disk: &Disk<'_>, skipped: u64, absence: Absence) -> bool {
     let list_paths: HashSet<&[u8]> = lists.iter().map(|list| &*list.path).collect();
     let found = lists.iter().flat_map(LocatedList::files).filter_map(|listed| disk.file(listed.path));
     let listed_paths: HashSet<&[u8]> = found.map(|found| found.file.path).collect();
 
     let mut listed = 0_usize;
     let mut unlisted = to_usize(skipped);
+    if let Absence::Unselected(unselected) = absence {
+        let not_found = lists.iter().flat_map(LocatedList::files).filter(|listed| disk.file(listed.path).is_none());
+        listed = not_found.count().min(unselected);
+        unlisted = unlisted.saturating_add(unselected.saturating_sub(listed));
+    }
     for RestoredFile { file, .. } in disk.below(b"") {
         if !matches!(file.content, FileContent::Digests(_)) || list_paths.contains(file.path) {
             continue;

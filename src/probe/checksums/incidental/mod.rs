@@ -46,6 +46,8 @@ pub struct IncidentalLists<T> {
     /// The number of lists that did not fit into `max_bytes`.
     omitted: u64,
     is_incremental: bool,
+    /// The number of files in the archive that were not checked, because the user has selected others.
+    pub unselected: usize,
 }
 
 impl<T> IncidentalLists<T> {
@@ -61,6 +63,7 @@ impl<T> IncidentalLists<T> {
             max_bytes,
             omitted: 0,
             is_incremental: false,
+            unselected: 0,
         }
     }
 
@@ -108,7 +111,11 @@ impl<T> IncidentalLists<T> {
             let omitted_links = self.add_linked_lists(&disk, &is_incidental, &mut lists, &mut faults);
             omitted = omitted.saturating_add(omitted_links);
 
-            let absence = Absence::of(archive, self.is_incremental);
+            let absence = if self.unselected > 0 {
+                Absence::Unselected(self.unselected)
+            } else {
+                Absence::of(archive, self.is_incremental)
+            };
             let mut comparison = Comparison::new(archive, &disk, &lists, times, absence);
             for list in &lists {
                 comparison.compare(list, &mut faults);
@@ -158,7 +165,9 @@ impl<T> IncidentalLists<T> {
     }
 }
 
-fn is_named_like_list(path: &[u8]) -> bool {
+/// Whether a member is read as a checksum list, even if no rule asks for it.
+#[must_use]
+pub fn is_named_like_list(path: &[u8]) -> bool {
     let has_suffix = |suffix: &&[u8]| {
         let end = path.len().checked_sub(suffix.len()).and_then(|start| path.get(start..));
         end.is_some_and(|end| end.eq_ignore_ascii_case(suffix))

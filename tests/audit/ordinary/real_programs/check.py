@@ -79,6 +79,10 @@ class Mornings:
         is_silent = report.returncode == 0 and not report.stdout
         self.count("healthy mornings", "healthy", day, None if is_silent else describe(report))
 
+        verified = attempt(*at(date(day) + AUDIT_TIME), "veritar", "verify", "-q", "--allow-unknown", BACKUPS)
+        is_silent = verified.returncode == 0 and not verified.stdout
+        self.count("quiet verifications", "healthy", day, None if is_silent else f"verify: {verified.stdout[:200]}")
+
     def check_mishap(self, mishap):
         mirror(RESULTS, HEALTHY_RESULTS)
         for day in mishap.days:

@@ -233,7 +233,7 @@ fn a_backup_heals_with_par2_files_and_keeps_its_key_in_the_receipt() {
     assert!(code == 0 && text.contains("came from the receipt") && folder.read("new") == whole, "{text}");
     let (code, text) = repair(&whole[5000..], "--passphrase-file passphrase");
     assert!(code == 1 && text.contains("in the receipt was used"), "{text}");
-    let names = folder.shell("veritar cat new --passphrase-file passphrase | tar -t");
+    let names = folder.shell("veritar cat new --passphrase-file passphrase 2> /dev/null | tar -t");
     assert_eq!(names.lines().count(), 11, "{names}");
 }
 

@@ -1,0 +1,162 @@
+//! Says what findings mean. Their severity decides the verdict, and their kind decides their order, their wording, and
+//! whether a quiet run prints them.
+
+use std::cmp::Reverse;
+
+use schemars::JsonSchema;
+use serde::{Deserialize, Serialize};
+
+use crate::area::Area;
+use crate::code::{self, Code, OnError, Severity};
+use crate::finding::Finding;
+use crate::names::{SuffixRole, last_suffix_role, without_download_suffix};
+
+/// The meaning of a finding for the data. The most serious kind comes first.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize, JsonSchema)]
+#[serde(rename_all = "lowercase")]
+#[non_exhaustive]
+pub enum FindingKind {
+    /// The bytes are not those that were written, or the writer stopped.
+    Damaged,
+    /// Something that a restore needs is absent.
+    Incomplete,
+    /// The archive is a faithful copy, but a part of the source was already broken.
+    Flawed,
+    /// veritar could not check the data.
+    Unchecked,
+    /// The backup is too old, or a run is missing.
+    Late,
+    /// Nothing is wrong with the data.
+    Advice,
+}
+
+impl FindingKind {
+    /// Returns the kind of a finding about `member`. It differs from that of the code for some warnings that healthy
+    /// backups have.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn of(code: &Code, severity: Severity, member: Option<&[u8]>) -> Self {
+        let usual = code.kind();
+        if severity == Severity::Error || !usual.is_about_lost_data() {
+            return usual;
+        }
+        // Such a warning is about an image that no tag uses, or about a CA that has replaced its key.
+        if Area::of(code) == Area::Reference || *code == code::CERTIFICATE_SIGNATURE {
+            return Self::Flawed;
+        }
+        // gpg ignores a short text after the armor.
+        if *code == code::OPENPGP_TRAILING {
+            return Self::Advice;
+        }
+
+        let Some(member) = member else { return usual };
+        let is_download = without_download_suffix(member).is_some() || *code == code::MANGLED_POINTER;
+        if *code == code::CONTENT_NO_BACKUP {
+            let is_dump = matches!(last_suffix_role(member), Some(SuffixRole::Dump | SuffixRole::Sql));
+            if is_dump { Self::Incomplete } else { Self::Advice }
+        } else if is_download && Area::of(code) != Area::Checksum {
+            Self::Flawed
+        } else {
+            usual
+        }
+    }
+
+    /// Whether data is damaged or missing.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn is_about_lost_data(self) -> bool {
+        matches!(self, Self::Damaged | Self::Incomplete)
+    }
+
+    /// Returns the name that all outputs use.
+    #[must_use]
+    pub fn as_str(self) -> &'static str {
+        match self {
+            Self::Damaged => "damaged",
+            Self::Incomplete => "incomplete",
+            Self::Flawed => "flawed",
+            Self::Unchecked => "unchecked",
+            Self::Late => "late",
+            Self::Advice => "advice",
+        }
+    }
+}
+
+/// The position of a finding in every text for people. The most serious finding has the lowest value.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+pub struct Precedence {
+    severity: Reverse<Severity>,
+    /// The errors that decide the verdict come first. A passphrase would not help with a truncated archive.
+    is_inconclusive: bool,
+    kind: FindingKind,
+}
+
+impl Precedence {
+    /// Ranks a finding with these properties.
+    #[must_use]
+    pub fn new(code: &Code, severity: Severity, kind: FindingKind) -> Self {
+        let is_inconclusive = severity == Severity::Error && code.on_error == OnError::Inconclusive;
+        Self { severity: Reverse(severity), is_inconclusive, kind }
+    }
+}
+
+/// The summary of all findings about an archive, from the best to the worst.
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq, PartialOrd, Ord)]
+pub enum ArchiveCondition {
+    /// No finding casts doubt on the archive. Only then is a member that was not seen known to be absent.
+    #[default]
+    Intact,
+    /// A warning suggests damage, such as a truncation between two members.
+    PossiblyDamaged,
+    /// A part could not be checked.
+    Unchecked,
+    /// There is an error, but it is no damage.
+    Failed,
+    /// An error shows damage.
+    Damaged,
+}
+
+impl ArchiveCondition {
+    /// Summarises `findings`.
+    pub fn of<'a>(findings: impl IntoIterator<Item = &'a Finding>) -> Self {
+        let of_finding = |finding: &Finding| match (finding.severity, finding.code.on_error, finding.kind()) {
+            (Severity::Error, OnError::Inconclusive, _) => Self::Unchecked,
+            (Severity::Error, OnError::Fail, FindingKind::Damaged) => Self::Damaged,
+            (Severity::Error, OnError::Fail, _) => Self::Failed,
+            (Severity::Warning, _, FindingKind::Damaged) => Self::PossiblyDamaged,
+            (Severity::Warning | Severity::Info, ..) => Self::Intact,
+        };
+        findings.into_iter().map(of_finding).max().unwrap_or_default()
+    }
+
+    /// Returns the name in saved listings.
+    #[must_use]
+    pub fn as_str(self) -> &'static str {
+        match self {
+            Self::Intact => "intact",
+            Self::PossiblyDamaged => "possibly-damaged",
+            Self::Unchecked => "unchecked",
+            Self::Failed => "failed",
+            Self::Damaged => "damaged",
+        }
+    }
+
+    /// Parses a name that [`Self::as_str`] returns. Any other name means that the condition is unknown.
+    #[must_use]
+    pub fn from_word(word: &str) -> Self {
+        let known = [Self::Intact, Self::PossiblyDamaged, Self::Failed, Self::Damaged];
+        known.into_iter().find(|condition| condition.as_str() == word).unwrap_or(Self::Unchecked)
+    }
+
+    /// Returns the rest of a sentence that begins with the name of the archive.
+    #[must_use]
+    pub fn predicate(self) -> &'static str {
+        match self {
+            Self::Intact => "is intact",
+            Self::PossiblyDamaged => "may be damaged",
+            Self::Unchecked => "could not be checked completely",
+            Self::Failed => "does not pass",
+            Self::Damaged => "is damaged",
+        }
+    }
+}
