@@ -90,7 +90,7 @@ const RESTRICTED: &[(&str, &[&str])] = &[
             "backup/ucp/output_dir.rs",
             "backup/product_file.rs",
             "backup/level/source_tree.rs",
-            "backup/run/path_state.rs",
+            "io/process/path_state.rs",
             "audit/rehearsals.rs",
             "audit/results/",
             "rehearse/",
@@ -130,7 +130,7 @@ const RESTRICTED: &[(&str, &[&str])] = &[
             "verify/directory.rs",
             "cli/commands/backup/notify.rs",
             "backup/publish",
-            "backup/run",
+            "io/process",
             "backup/swarm",
             "rehearse/",
             "cli/terminal/core_dumps.rs",
@@ -142,17 +142,17 @@ const RESTRICTED: &[(&str, &[&str])] = &[
     ),
     ("std::net", &["rehearse/confinement/process.rs", "backup/http/", "cli/commands/restore/host"]),
     // `backup/swarm/downtime.rs` runs in two processes, which exchange JSON on pipes.
-    ("std::process", &["cli/", "main.rs", "backup/run", "backup/swarm/downtime.rs", "rehearse/", "audit/results/"]),
+    ("std::process", &["cli/", "main.rs", "io/process", "backup/swarm/downtime.rs", "rehearse/", "audit/results/"]),
     ("process::abort", &[]),
     (
         "std::env",
-        &["cli/", "main.rs", "backup/level/source_tree.rs", "backup/run", "rehearse/sandbox.rs", "io/source/object/"],
+        &["cli/", "main.rs", "backup/level/source_tree.rs", "io/process", "rehearse/sandbox.rs", "io/source/object/"],
     ),
     ("println!", &["cli/"]),
     ("print!(", &["cli/"]),
     ("stdout()", &["cli/", "backup/swarm/downtime.rs"]),
-    // `backup/run/mod.rs` calls `take_stderr()` of a child process.
-    ("stderr()", &["cli/", "backup/run/mod.rs"]),
+    // `io/process/mod.rs` calls `take_stderr()` of a child process.
+    ("stderr()", &["cli/", "io/process/mod.rs"]),
     ("unsafe ", &["io/source/guarded_map.rs", "cli/terminal/closed_stdout.rs"]),
     (
         "Serialize",
@@ -164,7 +164,7 @@ const RESTRICTED: &[(&str, &[&str])] = &[
             "verify/document/",
             "report/",
             "backup/context.rs",
-            "backup/run",
+            "io/process",
             "backup/status",
             "backup/ucp_api/history.rs",
             "backup/swarm",

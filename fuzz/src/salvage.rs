@@ -53,6 +53,7 @@ pub(crate) fn salvage_context<'a>(
         secrets,
         is_header: &is_tar_header,
         is_content: &is_tar_header,
+        is_complete_backup: &|_, _| false,
         read_archive: &read_no_archive,
     }
 }

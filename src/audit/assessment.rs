@@ -3,6 +3,7 @@
 //! The input is a list of *records*, which are the JSON reports on verified archives. Results refer to an archive by
 //! its index in that list. The list can include deleted archives, whose records an earlier audit has stored.
 
+use veritar_history::cluster::AuditedArchive as _;
 use veritar_history::document::{ArchiveRecord, Unverified};
 
 use crate::cluster::BackupSet;
@@ -12,7 +13,6 @@ use crate::details::Details;
 use crate::options::AuditOptions;
 use crate::ordinary::{AllSeries, SeriesAudit};
 use crate::readiness::Readiness;
-use crate::record::AuditedArchive as _;
 
 /// The result of an audit.
 #[derive(Debug)]

@@ -21,7 +21,6 @@
 //! | `cluster` | [`BackupSet`] | Checks that the backups of a cluster fit together. |
 //! | `ordinary` | [`SeriesAudit`], [`Series`] | Checks the series that belong to no cluster. |
 //! | `results` | [`Results`], [`Catalog`] | Stores verdicts, the history of each path, and the members of archives. |
-//! | `restore` | [`PlannedRestoreStep`] | Derives the commands that restore a backup set. |
 //! | `render` | [`write_audit`], [`audit_document`] | Writes an audit as text and as JSON. |
 //!
 //! # Example
@@ -72,9 +71,7 @@ mod receipts;
 mod record;
 mod rehearsals;
 mod readiness;
-mod registry_origin;
 mod render;
-mod restore;
 mod results;
 
 pub use alarms::{CompanionDumps, is_alarming};
@@ -86,19 +83,20 @@ pub use freshness::Freshness;
 pub use options::{AuditOptions, SeriesOptions, SkippedFile};
 pub use ordinary::{COMPARED_BACKUPS, NewestChain, Series, SeriesAudit, dispensable_records, include_failed_backups};
 pub use packed::{PackedRecord, PackedRecords, summarize};
-pub use part::{PartKind, is_named_like_cluster_backup};
+pub use part::is_named_like_cluster_backup;
 pub use readiness::Readiness;
 pub use receipts::{
     SeriesMember, add_receipts, ended_and_deleted, ended_and_rejected, in_series, read_receipts, without_rejected,
+    without_unrestorable,
 };
-pub use record::{AuditedArchive, add_times};
+pub use record::add_times;
 pub use rehearsals::{Rehearsals, history_error, read_rehearsals};
 pub use render::{
     AuditTextOptions, RestoreStep, audit_document, audit_schema, write_audit, write_audit_with, write_audited_archives,
     write_restore_losses, write_restore_step,
 };
-pub use restore::{ClusterRestore, DtrPorts, PlannedRestoreStep, RestoreTarget};
 pub use results::{
     Catalog, CatalogEntry, GoneBackups, JOB_FILES, OverviewSettings, Partition, ReadSettings, Results, Role, Start,
 };
-pub use veritar_steps::UserOptions;
+pub use veritar_history::cluster::{AuditedArchive, PartKind};
+pub use veritar_steps::{ClusterRestore, DtrPorts, RestoreTarget, Step, UserOptions, flaws, severity_options};

@@ -4,12 +4,11 @@ use std::collections::BTreeSet;
 
 use jiff::{SignedDuration, Timestamp};
 use veritar_core::code::Code;
+use veritar_history::cluster::PartKind;
 use veritar_history::{Grouping, ItemChoices};
 use veritar_io::ArchivePath;
 use veritar_steps::UserOptions;
 use veritar_verify::SeverityOverrides;
-
-use crate::part::PartKind;
 
 /// The requirements that an audit checks.
 #[derive(Debug, Clone)]

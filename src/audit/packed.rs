@@ -16,12 +16,12 @@ use lz4_flex::block::{compress_prepend_size_with_dict, decompress_size_prepended
 use serde::Deserialize;
 use serde::de::DeserializeOwned;
 use veritar_core::code::Severity;
+use veritar_history::cluster::PartKind;
 use veritar_history::document::{ArchiveRecord, Finding, Layer, RegistryBlobs, Rule};
 use veritar_history::{Census, Essentials, Facts};
 
 use crate::assessment::Audit;
 use crate::ordinary::Series;
-use crate::part::PartKind;
 use crate::readiness::MAX_REPEATED;
 use crate::record::without_secret_names;
 
@@ -164,7 +164,7 @@ fn essential_findings(mut findings: Vec<Finding>) -> Vec<Finding> {
     findings.retain(|finding| match finding.severity {
         Severity::Error => {
             errors += 1;
-            let is_new_code = error_codes.insert(finding.code.clone());
+            let is_new_code = error_codes.insert((finding.code.clone(), finding.kind()));
             errors <= MAX_REPEATED || is_new_code
         }
         Severity::Warning => {

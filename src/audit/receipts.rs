@@ -9,10 +9,11 @@ use jiff::Timestamp;
 use serde::de::DeserializeOwned;
 use veritar_core::parent_path_str;
 use veritar_history::document::{
-    ArchiveDecisions, ArchiveRecord, Jobs, Receipt, ReceiptSummary, SeriesDecisions, parse_json,
+    ArchiveDecisions, ArchiveRecord, Jobs, Overall, Receipt, ReceiptSummary, SeriesDecisions, parse_json,
 };
 use veritar_history::{BackupFile, BackupSeries, BackupTime, DatedBackup, Grouping, name_before_rejection};
 use veritar_io::{ArchivePath, map_in_parallel};
+use veritar_steps::flaws;
 use veritar_verify::{RECORD_BYTES, sidecar_receipt};
 
 use crate::options::SkippedFile;
@@ -26,7 +27,8 @@ fn read_receipt(archive: &ArchivePath) -> Option<Receipt> {
     // These fields take 4 KB per receipt, and thousands of receipts are in memory at once.
     receipt.report = None;
     receipt.digests = BTreeMap::new();
-    if Some(&*receipt.archive) != archive.file_name() {
+    let name = archive.file_name()?;
+    if receipt.archive != name_before_rejection(name).unwrap_or(name) {
         return None;
     }
     Some(receipt.without_details())
@@ -208,4 +210,29 @@ pub fn add_receipts(records: &mut [ArchiveRecord], found: &[ArchivePath]) {
 pub fn without_rejected(found: Vec<ArchivePath>, named: &[ArchivePath]) -> Vec<ArchivePath> {
     let is_rejected = |path: &ArchivePath| path.file_name().and_then(name_before_rejection).is_some();
     found.into_iter().filter(|path| named.contains(path) || !is_rejected(path)).collect()
+}
+
+/// Like [`without_rejected`], but keeps a rejected archive that was written completely if it is the best of its series:
+/// the newest that was published or is only flawed, or else the newest of all.
+pub fn without_unrestorable(mut found: Vec<ArchivePath>, named: &[ArchivePath]) -> Vec<ArchivePath> {
+    let mut kept: BTreeSet<ArchivePath> = without_rejected(found.clone(), named).into_iter().collect();
+    let mut restorable = kept.clone();
+    let mut candidates: Vec<ArchivePath> = kept.iter().cloned().collect();
+    for path in found.iter().filter(|path| !kept.contains(path)) {
+        let Some(finished) = sidecar_receipt(path).filter(|receipt| receipt.verdict == Overall::Fail) else { continue };
+        candidates.push(path.clone());
+        if finished.report.and_then(|report| flaws(report.archives.first()?)).is_some() {
+            restorable.insert(path.clone());
+        }
+    }
+    if candidates.len() > kept.len() {
+        let receipts = candidates.iter().zip(read_receipts(&candidates));
+        let mut receipts: Vec<_> = receipts.filter_map(|(path, receipt)| Some((path, receipt?))).collect();
+        receipts.sort_by_key(|(path, receipt)| (restorable.contains(*path), receipt.created, kept.contains(*path)));
+        let best: BTreeMap<String, &ArchivePath> =
+            receipts.into_iter().map(|(path, receipt)| (receipt.series, path)).collect();
+        kept.extend(best.into_values().cloned());
+    }
+    found.retain(|path| kept.contains(path));
+    found
 }

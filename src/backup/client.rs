@@ -1,7 +1,8 @@
 //! Interprets the output and errors of client programs: `docker` and `kubectl`.
 
+use veritar_io::process::{Command, CommandError, CommandFailure, CommandRun};
+
 use crate::error::BackupError;
-use crate::run::{Command, CommandError, CommandFailure, CommandRun};
 
 /// Splits output into trimmed lines, including empty ones.
 pub(crate) fn lines(output: &[u8]) -> Vec<String> {
@@ -58,7 +59,7 @@ mod tests {
             ("level=error a\nlevel=error b\n", "logged 2 errors, of which the last is: level=error b;"),
         ] {
             let run = CommandRun {
-                exit: crate::run::ExitStatus::Code(0),
+                exit: veritar_io::process::ExitStatus::Code(0),
                 pid: 0,
                 stdout_bytes: 0,
                 started: std::time::UNIX_EPOCH,

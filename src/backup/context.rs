@@ -11,11 +11,11 @@ use std::time::{Duration, Instant, SystemTime};
 
 use serde::{Deserialize, Serialize};
 use veritar_history::document::Machine;
-
-use crate::error::BackupError;
-use crate::run::{
+use veritar_io::process::{
     Command, CommandError, CommandFailure, CommandProgress, CommandRun, ExitStatus, ProgressHandler, run_command,
 };
+
+use crate::error::BackupError;
 use crate::series::this_machine;
 
 /// The limit for captured output. For comparison, `docker info` prints a few KiB.

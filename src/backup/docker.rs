@@ -12,11 +12,12 @@ use std::path::{Path, PathBuf};
 
 use serde::Deserialize;
 use veritar_core::{Secret, escaped_short};
+use veritar_history::cluster::ProductImage;
+use veritar_io::process::Command;
 
 use crate::client::exited_with_error;
 use crate::context::BackupContext;
 use crate::error::BackupError;
-use crate::run::Command;
 
 /// The fields that veritar needs from the output of `docker info`.
 #[derive(Debug, Clone, Default, Deserialize)]
@@ -303,9 +304,7 @@ pub(crate) fn split_image(image: &str) -> (&str, Option<&str>) {
 
 /// Checks that `image` is an image name without tag and digest.
 pub(crate) fn validate_image(image: &str) -> Result<(), BackupError> {
-    let is_allowed = |byte: u8| byte.is_ascii_alphanumeric() || b"._-/:".contains(&byte);
-    let is_name = image.bytes().all(is_allowed) && image.as_bytes().first().is_some_and(u8::is_ascii_alphanumeric);
-    if is_name && split_image(image).1.is_none() {
+    if ProductImage::is_repository(image) {
         return Ok(());
     }
     Err(BackupError::Usage(format!(

@@ -2,10 +2,10 @@
 
 use thiserror::Error;
 use veritar_archive::PackError;
+use veritar_io::process::{CommandError, CommandFailure};
 
 use crate::encrypt::EncryptError;
 use crate::publish::PublishError;
-use crate::run::{CommandError, CommandFailure};
 
 /// A failure during a backup. Some failures, such as a failed cleanup, do not affect the archive.
 ///

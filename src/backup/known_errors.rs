@@ -1,6 +1,6 @@
 //! Recognises known error messages in the stderr of failed commands, and adds what to do about them.
 
-use crate::run::{CommandError, CommandFailure, CommandRun};
+use veritar_io::process::{CommandError, CommandFailure, CommandRun};
 
 /// A known error has two parts. The first lists lower-case words that must all occur in one line of stderr. The second
 /// explains the error and says what to do.

@@ -5,12 +5,12 @@
 use std::path::{Path, PathBuf};
 
 use veritar_core::{escaped, escaped_path, escaped_short};
+use veritar_io::process::Command;
 
 use crate::client::{exited_with_error, lines, unexpected_output, with_hint};
 use crate::context::BackupContext;
 use crate::error::BackupError;
 use crate::naming::hostname;
-use crate::run::Command;
 
 /// How to connect to a cluster.
 #[derive(Debug, Clone)]

@@ -121,7 +121,6 @@ mod product_file;
 mod product_image;
 mod publish;
 mod receipt;
-mod run;
 mod secret_change;
 mod series;
 mod status;
@@ -139,24 +138,24 @@ pub use files::{FileSelection, FilesBackup};
 pub use http::TrustedCas;
 pub use images::{ImageSource, Images, ImagesOptions};
 pub use kubernetes::KubernetesCluster;
-pub use msr::{Msr, MsrOptions, Orchestrator};
+pub use msr::{Msr, MsrOptions};
 pub use naming::command_series;
 pub use ping::{PingEvent, PingUrl};
 pub use pipeline::{BackupOptions, BackupResult, OnFailure, Preview, back_up, preview};
 pub use product::{PlannedStep, Product, rules_for};
-pub use product_image::ProductImage;
 pub use publish::{
     Expired, Files, History, Pruner, PublishError, Readers, Retention, Target, TargetDirectory, held_archives,
     is_partial_name, write_refusal_report,
 };
 pub use receipt::receipt_of_refusal;
-pub use run::{
-    Command, CommandProgress, ProgressHandler, find_executables, isolated, isolated_with_user_locale, run_command,
-};
 pub use status::{Expectations, Status, write_status, write_status_metrics};
-pub use swarm::{SWARM_LOCK, Swarm, SwarmOptions, run_restart_helper};
+pub use swarm::{Swarm, SwarmOptions, run_restart_helper};
 pub use ucp::{Ucp, UcpOptions};
 pub use ucp_api::{UcpApi, UcpApiOptions, UcpApiTiming, UcpHistory, UcpHistoryEntry};
+pub use veritar_history::cluster::Orchestrator;
+pub use veritar_io::process::{
+    Command, CommandProgress, ProgressHandler, find_executables, isolated, isolated_with_user_locale, run_command,
+};
 
 // Only the tests, benchmarks and fuzz targets use these.
 pub use encrypt::{CertificateError, EncryptError};
@@ -170,6 +169,6 @@ pub use publish::{
     ArchiveCondition, ArchiveWriter, Inventory, JobSelection, KeepReason, PendingArchive, PublishedArchive,
     RESERVE_BYTES, ReadBack, StoredArchive, WrittenArchive, check_mounted, expired_failed, plan_deletions,
 };
-pub use run::{CommandError, CommandFailure, CommandRun, ExitStatus, MAX_STDERR_BYTES, REDACTED};
 pub use secret_change::{EarlierArchives, Opening, compare_secrets};
 pub use series::join_series;
+pub use veritar_io::process::{CommandError, CommandFailure, CommandRun, ExitStatus, MAX_STDERR_BYTES, REDACTED};

@@ -10,11 +10,11 @@ use veritar_archive::{ChangedFile, FileChange, PackSummary};
 use veritar_core::{Secret, escaped_short};
 use veritar_history::document::Scope;
 use veritar_history::is_volatile_path;
+use veritar_io::process::Command;
 
 use crate::context::BackupContext;
 use crate::error::BackupError;
 use crate::level::{IncrementalMode, SourceTree};
-use crate::run::Command;
 
 /// The maximum number of skipped or changed files that get a warning of their own.
 const MAX_LISTED_FILES: usize = 100;

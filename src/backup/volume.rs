@@ -7,12 +7,12 @@ use std::path::PathBuf;
 
 use serde::Deserialize;
 use veritar_core::{escaped_path, escaped_short};
+use veritar_io::process::Command;
 
 use crate::client::{unexpected_output, with_hint};
 use crate::context::BackupContext;
 use crate::docker::{Mount, parse_json};
 use crate::error::BackupError;
-use crate::run::Command;
 
 /// The fields that veritar needs from the output of `docker volume inspect`.
 #[derive(Debug, Deserialize)]

@@ -175,6 +175,10 @@ codes! {
         "directory is in use",
         "A program is writing to the directory, so the files in it may be inconsistent with each other. Other findings in this report may also be caused by that program's changes.",
         "Stop the program, and verify the directory again. Alternatively, verify a backup of the directory.";
+    SOURCE_UNFINISHED = "source/unfinished", Damaged, Warning, Fail,
+        "backup failed while this archive was written",
+        "The report of `veritar backup` next to this file says that the run did not finish. The archive can look valid, and still lack data. It is never used to restore a cluster.",
+        "Use another backup. The report has the reason for the failure.";
     SOURCE_NOT_RECORDED = "source/not-recorded", Unchecked, Info, Inconclusive,
         "no digest of this archive is recorded",
         "veritar found a receipt, checksum file or signature file, but that sidecar file does not list this archive. The archive was therefore not compared with a recorded digest.",
@@ -1365,6 +1369,10 @@ codes! {
         "referenced item is incomplete",
         "A member refers to an item that is in the archive, but cannot be used because part of it is missing. For example, a tag refers to an image that lacks a layer. Another example is an image that lists several platforms, but has no data for any of them. Other findings list the missing parts.",
         "Push the image again, then run the backup again.";
+    REFERENCE_MOSTLY_BROKEN = "reference/mostly-broken", Incomplete, Warning, Fail,
+        "most images of the registry are broken",
+        "A registry can lose single images while it runs. If most are affected, the backup probably lacks a table or a part of the storage, so veritar does not offer it for a restore.",
+        "Check that the backup includes all data of the registry, and run it again.";
     REFERENCE_DUPLICATE = "reference/duplicate", Flawed, Warning, Fail,
         "two members have the same key",
         "The two members share a value that must be unique, such as the primary key of a database row. A restore will keep only one of the two members, or stop.",

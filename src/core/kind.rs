@@ -37,7 +37,11 @@ impl FindingKind {
     #[must_use]
     pub fn of(code: &Code, severity: Severity, member: Option<&[u8]>) -> Self {
         let usual = code.kind();
-        if severity == Severity::Error || !usual.is_about_lost_data() {
+        // The other images of a registry do not depend on a broken one.
+        if Area::of(code) == Area::Reference && member.is_some_and(is_part_of_registry_image) {
+            return Self::Flawed;
+        }
+        if severity == Severity::Error || !usual.is_about_lost_data() || *code == code::REFERENCE_MOSTLY_BROKEN {
             return usual;
         }
         // Such a warning is about an image that no tag uses, or about a CA that has replaced its key.
@@ -80,6 +84,13 @@ impl FindingKind {
             Self::Advice => "advice",
         }
     }
+}
+
+/// Whether the member is a tag, manifest or link in the storage of a registry, or in the metadata of DTR.
+fn is_part_of_registry_image(member: &[u8]) -> bool {
+    let path = String::from_utf8_lossy(member);
+    let is_blob = path.contains("blobs/") && path.ends_with("/data");
+    is_blob || ["/_manifests/", "/rethink/tags/", "/rethink/manifests/"].iter().any(|part| path.contains(part))
 }
 
 /// The position of a finding in every text for people. The most serious finding has the lowest value.

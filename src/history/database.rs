@@ -28,6 +28,9 @@ pub struct Database {
     /// Whether the dump has rows, but creates no table.
     #[serde(skip)]
     pub lacks_definitions: bool,
+    /// The part of its server that the dump has, if only its content shows that.
+    #[serde(default, rename = "scope", skip_serializing_if = "Option::is_none")]
+    pub content_scope: Option<DumpScope>,
     /// Present for the snapshot of one member of an etcd cluster.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub replica: Option<Box<Replica>>,
@@ -48,10 +51,22 @@ impl Database {
         String::from_utf8_lossy(FileName::new(path.as_bytes()).without_layers()).into_owned()
     }
 
-    /// Whether the dump has the accounts of its server. It needs a server without data, so it is restored first.
+    /// Returns how much of its server the dump has.
+    pub fn scope(&self) -> DumpScope {
+        if let Some(scope) = self.content_scope {
+            return scope;
+        }
+        match (self.kind, self.name.as_deref()) {
+            (DatabaseKind::PostgresServer, _) => DumpScope::Server,
+            (DatabaseKind::Mysql, Some("mysql")) => DumpScope::Accounts,
+            (DatabaseKind::Mysql, Some("information_schema" | "performance_schema" | "sys")) => DumpScope::BuiltIn,
+            _ => DumpScope::Database,
+        }
+    }
+
+    /// Whether the dump has the accounts of its server, and so needs a server without data.
     pub fn has_accounts(&self) -> bool {
-        let is_system_database = self.kind == DatabaseKind::Mysql && self.name.as_deref() == Some("mysql");
-        self.kind == DatabaseKind::PostgresServer || is_system_database
+        matches!(self.scope(), DumpScope::Server | DumpScope::Accounts)
     }
 
     /// Whether this is a dump of tables, and not the file of a database.
@@ -75,6 +90,20 @@ impl Database {
         let is_alike = |other: &&Self| other.kind == self.kind && other.is_empty == self.is_empty;
         listed.into_iter().filter(is_alike).count() >= Self::MAX_PER_KIND
     }
+}
+
+/// The part of a server that a dump has, in the order of a restore.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize, JsonSchema)]
+#[serde(rename_all = "kebab-case")]
+pub enum DumpScope {
+    /// The accounts and all databases.
+    Server,
+    /// The accounts, without data.
+    Accounts,
+    /// The data of an application.
+    Database,
+    /// A database that each server creates for itself.
+    BuiltIn,
 }
 
 /// The format of a dump or database.

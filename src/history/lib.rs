@@ -30,6 +30,7 @@
 mod backup_time;
 mod baseline;
 mod census;
+pub mod cluster;
 mod fields;
 pub mod document;
 mod database;

@@ -8,6 +8,7 @@
 //! - A [`Source`] is a stream of bytes that is read once. It lends its next bytes without a copy, and hands out larger
 //!   pieces as shared [`Chunk`]s. [`open_file`] and [`Object`] create sources, and so does [`MemorySource`].
 //! - [`ReadAt`] reads in any order, which repairs need.
+//! - [`process`] runs other programs, and keeps secrets out of their messages.
 //!
 //! A short read means that the input has ended. Only real failures of the disk or network are errors.
 //!
@@ -44,6 +45,7 @@ mod checksums;
 mod parallel;
 mod path;
 pub mod platform;
+pub mod process;
 mod sha256;
 mod source;
 #[cfg(feature = "tls")]

@@ -19,9 +19,9 @@ use std::process::{Child, ChildStdin, Stdio};
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::{Duration, Instant};
 
-use veritar_backup::{find_executables, isolated};
 use veritar_core::escaped_short;
 use veritar_io::platform;
+use veritar_io::process::{find_executables, isolated};
 
 use super::work_dir::WorkDir;
 

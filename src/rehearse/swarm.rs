@@ -15,9 +15,9 @@ use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
 use serde_json::Value;
 use sha2::{Digest as _, Sha256};
-use veritar_backup::{Command, run_command};
 use veritar_core::{Limits, code, escaped_short};
 use veritar_history::document::Restored;
+use veritar_io::process::{Command, run_command};
 use veritar_probe::{Certificate, SwarmObject, SwarmObjectKind, SwarmObjects, SwarmStore, UnlockKey, unlock_key_file};
 use zeroize::Zeroizing;
 

@@ -10,9 +10,9 @@ use std::ffi::OsString;
 use std::path::Path;
 use std::time::Duration;
 
-use veritar_backup::{Command, run_command};
 use veritar_core::{code, escaped_short};
 use veritar_history::document::Restored;
+use veritar_io::process::{Command, run_command};
 
 use super::sandbox::{Sandbox, find_program, missing_for_sandbox};
 use super::{Failure, Rehearsal, RehearsalContext, RehearsalOptions, VerifiedArchive, input_output, not_possible};
@@ -24,8 +24,8 @@ pub(super) const CONTAINER: &str = "container";
 /// UCP starts a dozen containers, one after another.
 const TIMEOUT: Duration = Duration::from_mins(30);
 
-/// Starts an engine with the saved images in the directory `$1`, and runs the restore with the image `$2` as the manual
-/// describes. The script creates the files `started` and `restored` to signal its progress.
+/// Starts an engine with the saved images in the directory `$1`, and runs the restore command `$3` with the image
+/// `$2`. The script creates the files `started` and `restored` to signal its progress.
 const SCRIPT: &str = r#"
 set -eu
 cd "$1"
@@ -39,7 +39,7 @@ done
 docker load --quiet --input images.tar
 docker swarm init --advertise-addr 127.0.0.1 --listen-addr 127.0.0.1
 : >started
-docker run --rm --interactive --name ucp --security-opt label=disable --volume "$1/docker.sock:/var/run/docker.sock" "$2" restore <backup.tar
+eval "$3" <backup.tar
 docker ps --format '{{.Names}}' >containers
 : >restored
 wait
@@ -71,8 +71,10 @@ pub(super) fn rehearse(
     let tools = ["dockerd", "docker", "containerd", "containerd-shim", "containerd-shim-runc-v2", "runc", "sleep"];
     let tools: Vec<_> = tools.iter().filter_map(|name| Some((*name, find_program(name)?))).collect();
     let shell = find_program("sh").unwrap_or_else(|| "/bin/sh".into());
-    // After the script come its `$0`, `$1` and `$2`.
-    let arguments: [OsString; 5] = ["-c".into(), SCRIPT.into(), "ucp".into(), work.path().into(), image.clone().into()];
+    // After the script come its `$0`, `$1`, `$2` and `$3`.
+    let restore = veritar_steps::ucp_restore_command(r#""$2""#, r#""$1/docker.sock""#);
+    let arguments: [OsString; 6] =
+        ["-c".into(), SCRIPT.into(), "ucp".into(), work.path().into(), image.clone().into(), restore.into()];
     let sandbox = Sandbox::start(&work, &shell, &arguments, &tools).map_err(not_possible)?;
     let wait_for = |name: &str, code| {
         let path = work.path().join(name);

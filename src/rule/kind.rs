@@ -186,7 +186,15 @@ pub(crate) enum Relation {
     /// Each reference has a role that says what it names, such as a `layer`. If all references with one role are
     /// broken, the rule may misunderstand the format. Those references get the severity `unconfirmed`. They get
     /// `other_format` only if the members of `to` show that misunderstanding, because they define nothing.
-    Reference { from: Vec<String>, to: Vec<String>, unconfirmed: Option<Severity>, other_format: Option<Severity> },
+    ///
+    /// With `used_by`, a member of `from` causes only warnings unless a member of that rule refers to it.
+    Reference {
+        from: Vec<String>,
+        to: Vec<String>,
+        used_by: Option<String>,
+        unconfirmed: Option<Severity>,
+        other_format: Option<Severity>,
+    },
     /// The Raft log of a Swarm manager or of etcd must be consistent with its snapshots, key and database.
     /// `knows_leftovers` says whether the table has the key `leftover`, which selects `*.tmp` and `*.broken` logs.
     Raft { files: Vec<String>, knows_leftovers: bool },
@@ -204,7 +212,7 @@ impl Relation {
         let lists: [&[String]; 4] = match self {
             Self::Pair { key, certificate, issuer } => [from_ref(certificate), key.as_slice(), issuer.as_slice(), &[]],
             Self::Issued { certificates, issuers, .. } => [certificates, issuers, &[], &[]],
-            Self::Reference { from, to, .. } => [from, to, &[], &[]],
+            Self::Reference { from, to, used_by, .. } => [from, to, used_by.as_slice(), &[]],
             Self::Raft { files, .. } => [files, &[], &[], &[]],
             Self::Together { of, needs } => [from_ref(of), needs, &[], &[]],
             Self::Checksums { lists, with, .. } => [lists, with, &[], &[]],

@@ -14,10 +14,22 @@ pub const SQLITE_CHECK: &str = "PRAGMA integrity_check";
 /// SQLite applies the files with these suffixes when it opens a database.
 pub const SQLITE_LOGS: [&str; 2] = ["-wal", "-journal"];
 
+/// A server from a package admits only the system user `postgres`. This sets `$as` to the command that becomes this
+/// user, if that is both needed and possible.
+const CHOOSE_POSTGRES_USER: &str = "as='runuser -u postgres --'
+if psql -Xwl &> /dev/null || ! $as psql -Xwl &> /dev/null; then as=; fi";
+
+/// `sqlite3` cannot check an index that uses a collation or a function of the application.
+const SQLITE_RESULTS: &str = "^ok$|no such collation|(unknown|no such) function";
+
 /// A command of a restore. A `backup` is named as in its record. All other paths are below the current directory.
 #[derive(Debug)]
 #[expect(missing_docs, reason = "each variant explains its fields")]
 pub enum Command {
+    /// Commands for bash that change a cluster, and that no rehearsal runs.
+    Shell(String),
+    /// Ends the step successfully unless this command for bash succeeds.
+    OnlyIf(String),
     /// Creates an empty directory.
     CreateDirectory(String),
     /// Ends the step successfully if this path does not exist.
@@ -92,7 +104,8 @@ impl Client {
             // `-X` ignores the user's `.psqlrc`.
             Self::Psql => &["-X", "-q", "-d", "postgres"],
             // `--skip-force` overrules an option file that tells the client to continue after errors.
-            Self::Mysql | Self::Mariadb => &["--skip-force", "--max-allowed-packet=1G"],
+            // Without `--comments`, routines would lose their comments.
+            Self::Mysql | Self::Mariadb => &["--skip-force", "--comments", "--max-allowed-packet=1G"],
         }
     }
 }
@@ -102,6 +115,8 @@ impl Command {
     pub fn lines(&self) -> Vec<String> {
         let sqlite = |file: &str| format!("sqlite3 {} {}", SQLITE_OPTIONS.join(" "), quoted(file));
         match self {
+            Self::Shell(commands) => vec![commands.clone()],
+            Self::OnlyIf(condition) => vec![format!("{condition} || {{ echo 'this step is not needed'; exit 0; }}")],
             Self::CreateDirectory(directory) => vec![create_directory(directory)],
             Self::EndUnlessPresent(path) => {
                 vec![format!(
@@ -126,17 +141,22 @@ impl Command {
             Self::CopyDownload { file, target } => vec![format!("cp {} {}", quoted(file), quoted(target))],
             Self::LoadDump { dump, database, reading, client } => {
                 let name = database.as_ref().map(|name| format!(" --database {name}")).unwrap_or_default();
-                let client = format!("{} {}", client.program(), client.arguments().join(" "));
-                vec![
-                    PIPEFAIL.to_owned(),
-                    format!("veritar restore-script {}{name}{reading} |\n  {client}", quoted(dump)),
-                ]
+                let mut lines = vec![PIPEFAIL.to_owned()];
+                let mut receiver = format!("{} {}", client.program(), client.arguments().join(" "));
+                if *client == Client::Psql {
+                    lines.push(CHOOSE_POSTGRES_USER.to_owned());
+                    receiver.insert_str(0, "$as ");
+                }
+                lines.push(format!("veritar restore-script {}{name}{reading} |\n  {receiver}", quoted(dump)));
+                lines
             }
             Self::LoadSqlite { dump, file } => vec![
                 stop_if(&format!("test -e {}", quoted(file)), &format!("{file} exists already")),
                 format!("{} < {}", sqlite(file), quoted(dump)),
             ],
-            Self::CheckSqlite(file) => vec![format!("{} '{SQLITE_CHECK}' | grep -x ok", sqlite(file))],
+            Self::CheckSqlite(file) => {
+                vec![format!("{{ {} '{SQLITE_CHECK}' 2>&1 || true; }} |\n  grep -E '{SQLITE_RESULTS}'", sqlite(file))]
+            }
             // `etcdctl` cannot restore a snapshot since etcd 3.6.
             Self::RestoreEtcd { snapshot, directory } => vec![
                 "tool=$(command -v etcdutl || echo etcdctl)".to_owned(),
@@ -177,4 +197,8 @@ fn create_directory(path: &str) -> String {
 
 fn quoted(path: &str) -> String {
     shell_quoted(&without_leading_dash(path))
+}
+
+pub(crate) fn shell(commands: impl IntoIterator<Item = String>) -> Vec<Command> {
+    commands.into_iter().map(Command::Shell).collect()
 }

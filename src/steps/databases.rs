@@ -8,12 +8,13 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::path::Path;
 
 use veritar_core::{base_name_str, escaped_short, shell_quoted};
-use veritar_history::document::{ArchiveRecord, Database, DatabaseKind};
+use veritar_history::document::{ArchiveRecord, Database, DatabaseKind, DumpScope};
 use veritar_history::stable_path;
 
-use crate::Step;
 use crate::command::{Client, Command, Extraction, Source};
 use crate::reading::{Reading, UserOptions};
+use crate::switch::AS_ROOT;
+use crate::{Step, switch};
 
 const CHECKED_BY_SCRIPT: &str = "the script names what is missing before it changes anything";
 
@@ -65,7 +66,7 @@ impl Dump {
         found.retain(|database| scripts.iter().all(|script| script != Path::new(&database.member)));
 
         let revision = |database: &Database| database.replica.as_ref().map(|replica| replica.revision);
-        found.sort_by_key(|database| (database.kind, !database.has_accounts(), Reverse(revision(database))));
+        found.sort_by_key(|database| (database.kind, database.scope(), Reverse(revision(database))));
         // All members of an etcd cluster are restored from its newest snapshot.
         let mut clusters = BTreeSet::new();
         found.retain(|database| database.replica.as_ref().is_none_or(|own| clusters.insert(own.membership.clone())));
@@ -112,14 +113,20 @@ impl Dump {
 /// Counts how often the steps of a report have used each name for a new database. Several series can hold dumps of the
 /// same database, and their steps may run on the same server.
 #[derive(Debug, Default)]
-pub struct DatabaseNames(BTreeMap<String, usize>);
+pub struct DatabaseNames {
+    uses: BTreeMap<String, usize>,
+    /// The kinds of servers whose accounts an earlier step has restored.
+    with_accounts: BTreeSet<DatabaseKind>,
+}
 
 /// Returns a step for each dump, and one for all SQLite databases.
 pub(crate) fn steps(dumps: &[Dump], names: &mut DatabaseNames) -> Vec<Step> {
     let mut steps = Vec::new();
     for dump in dumps {
-        let name = new_name(dump, &mut names.0);
+        let (name, scope) = (new_name(dump, &mut names.uses), dump.database.scope());
         let mut step = match dump.database.kind {
+            DatabaseKind::Mysql if scope == DumpScope::BuiltIn => built_in(dump),
+            DatabaseKind::Mysql if dump.database.has_accounts() => mysql_accounts(dump),
             DatabaseKind::PostgresServer => postgres_server(dump),
             DatabaseKind::PostgresSql | DatabaseKind::PostgresCustom | DatabaseKind::PostgresDirectory => {
                 postgres(dump, &name)
@@ -133,7 +140,15 @@ pub(crate) fn steps(dumps: &[Dump], names: &mut DatabaseNames) -> Vec<Step> {
         };
         let condition = dump.is_inherited.then(|| Command::EndUnlessPresent(dump.member_path.clone()));
         step.commands.splice(0..0, condition.into_iter().chain(dump.unpack()));
+        if scope == DumpScope::Accounts && names.with_accounts.contains(&dump.database.kind) {
+            step = repeated_accounts(dump);
+        }
+        // The roles and the tablespaces of PostgreSQL can be in separate dumps, which both load into an empty server.
+        if scope == DumpScope::Server || (scope == DumpScope::Accounts && dump.database.kind == DatabaseKind::Mysql) {
+            names.with_accounts.insert(dump.database.kind);
+        }
         steps.push(step);
+        steps.extend(switch_over(dump, &name));
     }
 
     let files = dumps.iter().filter(|dump| dump.database.kind == DatabaseKind::Sqlite && !dump.is_inherited);
@@ -165,10 +180,43 @@ fn postgres_needs(dump: &Dump) -> Vec<String> {
     ]
 }
 
+fn built_in(dump: &Dump) -> Step {
+    let action = format!("Do not load {}, because each server creates this database itself", dump.member_path);
+    Step { action, ..Step::default() }
+}
+
+fn repeated_accounts(dump: &Dump) -> Step {
+    let path = shell_quoted(&dump.member_path);
+    Step {
+        action: format!("Do not load {path}, because an earlier step has restored the accounts"),
+        needs: vec![format!("if it is from another server, or also has data, `veritar audit {path}` prints its steps")],
+        ..Step::default()
+    }
+}
+
+/// Returns the instruction that gives a restored database to its application.
+fn switch_over(dump: &Dump, new_name: &str) -> Option<Step> {
+    if dump.database.scope() != DumpScope::Database {
+        return None;
+    }
+    let original = dump.database.name.as_ref().map(|name| escaped_short(name.as_bytes()));
+    match dump.database.kind {
+        DatabaseKind::PostgresSql | DatabaseKind::PostgresCustom | DatabaseKind::PostgresDirectory => {
+            Some(switch::postgres(kept_name(dump).as_deref().unwrap_or(new_name), original.as_deref()))
+        }
+        DatabaseKind::Mysql => Some(switch::mysql(new_name, original.as_deref(), mysql_clients(dump).0)),
+        _ => None,
+    }
+}
+
+/// SQL states its database only if it was written with `--create`, in order to be restored under that name.
+fn kept_name(dump: &Dump) -> Option<String> {
+    let name = dump.database.name.as_ref()?;
+    (dump.database.kind == DatabaseKind::PostgresSql && name != "postgres").then(|| escaped_short(name.as_bytes()))
+}
+
 fn postgres(dump: &Dump, new_name: &str) -> Step {
-    // SQL states its database only if it was written with `--create`, in order to be restored under that name.
-    let keeps_name = |name: &&String| dump.database.kind == DatabaseKind::PostgresSql && *name != "postgres";
-    let own_name = dump.database.name.as_ref().filter(keeps_name).map(|name| escaped_short(name.as_bytes()));
+    let own_name = kept_name(dump);
     let mut needs = postgres_needs(dump);
     needs.extend(own_name.iter().map(|name| format!("no database {name} on that server, because the dump creates it")));
     let name = own_name.as_deref().unwrap_or(new_name);
@@ -177,7 +225,8 @@ fn postgres(dump: &Dump, new_name: &str) -> Step {
         warning: Some("Roles that the dump needs and the server lacks are created without the right to log in."),
         needs,
         commands: dump.load(own_name.is_none().then_some(new_name), Client::Psql),
-        check: Some(format!("`psql -d {} -c '\\dt *.*'` lists your tables", shell_quoted(name))),
+        check: Some(format!("`psql -d {} -c '\\dt *.*'` lists your tables; {AS_ROOT}", shell_quoted(name))),
+        ..Step::default()
     }
 }
 
@@ -187,17 +236,43 @@ fn postgres_server(dump: &Dump) -> Step {
     Step {
         action: "Restore the roles and databases of PostgreSQL into a new server".to_owned(),
         warning: Some(
-            "The roles get their passwords from the old server. If the dump has databases, so does your own, at the end.",
+            "The roles get their passwords from the old server. That includes your own role, unless the dump has only roles.",
         ),
         needs,
         commands: dump.load(None, Client::Psql),
-        check: Some("`psql -l` lists your databases".to_owned()),
+        check: Some(format!("`psql -l` lists your databases; {AS_ROOT}")),
+        ..Step::default()
+    }
+}
+
+/// Returns the client of the server that wrote the dump, and that of the other product.
+fn mysql_clients(dump: &Dump) -> (Client, Client) {
+    let is_of_mysql = dump.database.version.as_ref().is_some_and(|version| !version.contains("MariaDB"));
+    if is_of_mysql { (Client::Mysql, Client::Mariadb) } else { (Client::Mariadb, Client::Mysql) }
+}
+
+fn mysql_accounts(dump: &Dump) -> Step {
+    let (client, _) = mysql_clients(dump);
+    let (content, database, otherwise) = match dump.database.scope() {
+        DumpScope::Server => ("accounts and databases", None, ""),
+        _ => ("accounts", Some("mysql"), "; on any other server, skip this step"),
+    };
+    let version = escaped_short(dump.database.version.as_deref().unwrap_or("as before").as_bytes());
+    Step {
+        action: format!("Restore the {content} of MySQL or MariaDB into a new server"),
+        warning: Some(
+            "This replaces all accounts. If yours had a password on the old server, the next steps need it: \
+             write `[client]` and `password=…` as two lines into ~/.my.cnf. Events are disabled.",
+        ),
+        needs: vec![format!("a server of the same release, {version}, without data{otherwise}")],
+        commands: dump.load(database, client),
+        check: Some(format!("`{} -e 'SELECT user, host FROM mysql.user'` lists your accounts", client.program())),
+        ..Step::default()
     }
 }
 
 fn mysql(dump: &Dump, name: &str) -> Step {
-    let is_of_mysql = dump.database.version.as_ref().is_some_and(|version| !version.contains("MariaDB"));
-    let (client, other) = if is_of_mysql { (Client::Mysql, Client::Mariadb) } else { (Client::Mariadb, Client::Mysql) };
+    let (client, other) = mysql_clients(dump);
     let (program, other) = (client.program(), other.program());
     Step {
         action: format!("Restore the MySQL or MariaDB dump into the new database {name}, or into those that it names"),
@@ -207,13 +282,15 @@ fn mysql(dump: &Dump, name: &str) -> Step {
         ),
         needs: vec![
             format!("a server, and access as an administrator; if you have no `{program}`, use `{other}`"),
-            "if routines in the dump build statements, a server without data, or else no `--database`".to_owned(),
+            "a server without data, if routines in the dump use PREPARE; otherwise remove `--database` for such a dump"
+                .to_owned(),
             format!(
                 "for some dumps, log_bin_trust_function_creators or a larger max_allowed_packet; {CHECKED_BY_SCRIPT}"
             ),
         ],
         commands: dump.load(Some(name), client),
         check: Some(format!("`{program} -e 'SHOW DATABASES'` lists the new databases")),
+        ..Step::default()
     }
 }
 
@@ -242,7 +319,10 @@ fn sqlite_files(commands: Vec<Command>) -> Step {
     Step {
         action: "Check the SQLite files, which a program can use as they are".to_owned(),
         commands,
-        check: Some("the output is `ok` for each file".to_owned()),
+        check: Some(
+            "the output is `ok` for each file, or names a collation or function that only its application has"
+                .to_owned(),
+        ),
         ..Step::default()
     }
 }
@@ -261,5 +341,6 @@ fn etcd(dump: &Dump) -> Step {
         ],
         commands: vec![Command::RestoreEtcd { snapshot: dump.path(), directory: directory.clone() }],
         check: Some(format!("etcd starts with `--data-dir {directory}`, and has your keys")),
+        ..Step::default()
     }
 }

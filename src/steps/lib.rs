@@ -1,4 +1,4 @@
-//! Plans the restore of a backup that belongs to no cluster, as a list of [`Step`]s with [`Command`]s.
+//! Plans the restore of a cluster or of a backup in a series, as a list of [`Step`]s with [`Command`]s.
 //!
 //! This crate is internal and may change in any release. The stable interface is the crate `veritar`.
 //!
@@ -20,18 +20,23 @@
 //! assert_eq!(steps[0].commands[0].lines(), ["veritar extract site.tar --to restored-site"]);
 //! ```
 
+mod cluster;
 mod command;
 mod databases;
 mod files;
 mod reading;
+mod rescue;
 mod series;
+mod switch;
 
+pub use cluster::{ClusterRestore, DtrPorts, RestoreTarget, is_successor, ucp_restore_command};
 pub use command::{Client, Command, Extraction, PIPEFAIL, SQLITE_CHECK, SQLITE_LOGS, SQLITE_OPTIONS, Source, stop_if};
 pub use databases::DatabaseNames;
 pub use reading::{
     Reading, UserOptions, accepted_findings, is_remote, is_unauthenticated, is_web, needs_passphrase, needs_secret_key,
     without_leading_dash,
 };
+pub use rescue::{flaws, rescue, severity_options};
 pub use series::SeriesRestore;
 
 /// A step of a restore. One without commands is an instruction for the user.
@@ -47,4 +52,30 @@ pub struct Step {
     pub commands: Vec<Command>,
     /// A way to confirm that the step worked.
     pub check: Option<String>,
+    /// Whether the commands only read.
+    pub is_read_only: bool,
+}
+
+impl Step {
+    /// Returns a command for bash that fails if the step is not needed.
+    pub fn condition(&self) -> Option<&str> {
+        match self.commands.first()? {
+            Command::OnlyIf(condition) => Some(condition),
+            _ => None,
+        }
+    }
+
+    /// Returns the commands as a script for a terminal, or `None` if there are none.
+    ///
+    /// Several commands become one block that stops at the first failure, because later commands could delete data that
+    /// is still needed.
+    pub fn script(&self) -> Option<String> {
+        let mut commands: Vec<String> = self.commands.iter().flat_map(Command::lines).collect();
+        if commands.len() <= 1 {
+            return commands.pop();
+        }
+        commands.retain(|command| command != PIPEFAIL);
+        let lines: Vec<&str> = commands.iter().flat_map(|command| command.lines()).collect();
+        Some(format!("(\n  set -eo pipefail\n  {}\n)", lines.join("\n  ")))
+    }
 }

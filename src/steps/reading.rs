@@ -7,6 +7,8 @@ use veritar_core::code::{self, Code};
 use veritar_history::document::{ArchiveRecord, Overall};
 use veritar_io::ObjectUrl;
 
+use crate::rescue::flaws;
+
 /// The user's options that the steps repeat.
 #[derive(Debug, Clone, Default)]
 pub struct UserOptions {
@@ -18,6 +20,8 @@ pub struct UserOptions {
     pub limits: Vec<String>,
     /// The codes that the user has set to less than an error.
     pub lowered: Vec<&'static Code>,
+    /// The quoted options that choose rules and the content to check.
+    pub rules: Vec<String>,
 }
 
 /// The options with which one command reads its input.
@@ -35,18 +39,23 @@ impl Reading {
     pub(crate) fn of(archives: &[&ArchiveRecord], options: &UserOptions) -> Self {
         let findings = || archives.iter().flat_map(|archive| &archive.findings);
         let occurs = |code: &&Code| findings().any(|finding| finding.code == code.id);
-        let can_stop = |code: &&Code| code.severity == code::Severity::Error;
-        Self {
-            accepted: options.lowered.iter().copied().filter(occurs).filter(can_stop).collect(),
-            limits: options.limits.clone(),
-            ..Self::default()
+        let mut reading = Self { limits: options.limits.clone(), ..Self::default() };
+        let flaws = archives.iter().copied().filter_map(flaws).flatten();
+        for code in options.lowered.iter().copied().filter(occurs).chain(flaws) {
+            reading.accept(code);
         }
+        reading
     }
 
     /// Like [`Self::of`], for input that may be encrypted.
     pub(crate) fn decrypting(archives: &[&ArchiveRecord], options: &UserOptions) -> Self {
         let allows_unauthenticated = archives.iter().copied().any(is_unauthenticated);
         Self { secrets: options.secrets.clone(), allows_unauthenticated, ..Self::of(archives, options) }
+    }
+
+    /// Returns only the options that open an archive.
+    pub(crate) fn opening(archive: &ArchiveRecord, options: &UserOptions) -> Self {
+        Self { accepted: Vec::new(), ..Self::decrypting(&[archive], options) }
     }
 
     pub(crate) fn accept(&mut self, code: &'static Code) {
@@ -93,7 +102,8 @@ pub fn accepted_findings(archive: &ArchiveRecord) -> impl Iterator<Item = &'stat
     let irregular_end = [&code::RULE_TAR_POLICY, &code::TAR_END_MISSING, &code::TAR_TRAILING, &code::CPIO_TRAILING];
     let archive_form = irregular_end.iter().any(has).then_some(&code::RULE_TAR_POLICY);
     let lowered = [&code::SALVAGE_UNPROVED, &code::CHECKSUM_MISMATCH].into_iter().filter(has);
-    archive_form.into_iter().chain(lowered).filter(|_| archive.verdict == Overall::Pass)
+    let is_accepted = archive.verdict == Overall::Pass || flaws(archive).is_some();
+    is_accepted.then(|| archive_form.into_iter().chain(lowered)).into_iter().flatten()
 }
 
 /// Returns whether the archive is in an object store or on a web server.

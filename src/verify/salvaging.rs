@@ -13,15 +13,18 @@ use veritar_archive::{
     is_damaged_or_intact_zip, walk_cpio, walk_tar,
 };
 use veritar_core::code::{self, Code, OnError, Severity};
-use veritar_core::{Budget, Depth, Entry, Finding, Limits, SecretProvider};
+use veritar_core::{Budget, Depth, Entry, Finding, KnownSecrets, Limits, SecretProvider};
 use veritar_envelope::{ArchiveFit, Effort, Layer, SalvageContext, Salvaged};
 use veritar_io::{MemorySource, Source, whole_content};
+use veritar_rule::{ARCHIVE_ONLY, RuleSelection, find_built_in};
 
 use crate::archive::Archive;
 use crate::digest::HashAlgorithms;
 use crate::error::Error;
-use crate::options::ReadOptions;
+use crate::options::{ReadOptions, VerifyOptions};
 use crate::reader::walk;
+use crate::result::Verification;
+use crate::verification::verify_without_advice;
 
 /// These findings show that an archive does not end where the size of its last member says it should.
 const MISPLACED_END: [&Code; 3] = [&code::TAR_PARTIAL_BLOCK, &code::TAR_END_SHORT, &code::CPIO_TRAILING];
@@ -53,6 +56,7 @@ pub(crate) fn salvage_context<'a>(
         secrets,
         is_header: &is_header,
         is_content: &is_content,
+        is_complete_backup: &is_complete_backup,
         read_archive: &read_archive,
     }
 }
@@ -97,6 +101,16 @@ fn is_content(bytes: &[u8]) -> bool {
         || SingleFile::from_head(bytes.get(..SQL_HEAD_BYTES).unwrap_or(bytes)).is_some()
 }
 
+/// Whether `bytes` pass as a backup, which includes that they have their end marker.
+pub(crate) fn is_complete_backup(bytes: &Bytes, limits: &Limits) -> bool {
+    let options = ReadOptions { limits: limits.clone(), ..ReadOptions::default() };
+    let file = Archive::from_source("", Box::new(MemorySource::new(bytes.clone())));
+    let verified = errors_in_file(file, &options, &mut KnownSecrets::default());
+    verified.is_ok_and(|verified| {
+        verified.findings.is_empty() && verified.rules.iter().any(|rules| rules.id != ARCHIVE_ONLY)
+    }) || read_archive(bytes, limits).is_intact
+}
+
 /// Walks `bytes` as a tar or cpio archive, and reports whether it is intact and how many members it has.
 fn read_archive(bytes: &Bytes, limits: &Limits) -> ArchiveFit {
     let source: Box<dyn Source> = Box::new(MemorySource::new(bytes.clone()));
@@ -129,6 +143,23 @@ impl Sink for EndCheck {
             && finding.location.offset.is_some_and(|at| at % BLOCK_BYTES as u64 != 0);
         self.is_misplaced |= is_off_block || MISPLACED_END.contains(&finding.code);
     }
+}
+
+/// Verifies a file like `verify --allow-unknown`, and keeps only the errors.
+///
+/// # Errors
+/// Fails if the file or a secret cannot be read.
+pub fn errors_in_file(
+    file: Archive,
+    read: &ReadOptions,
+    secrets: &mut dyn SecretProvider,
+) -> Result<Verification, Error> {
+    let mut options = VerifyOptions { selection: RuleSelection::AutoOrLast, ..VerifyOptions::default() };
+    options.rules.extend(find_built_in(ARCHIVE_ONLY).cloned());
+    options.read = ReadOptions { hashes: options.read.hashes, ..read.clone() };
+    let mut outcome = verify_without_advice(file, &options, secrets)?;
+    outcome.findings.retain(|finding| finding.severity == Severity::Error);
+    Ok(outcome)
 }
 
 #[cfg(test)]

@@ -13,6 +13,7 @@ mod readiness;
 mod rehearsals;
 mod rehearse;
 mod report;
+mod rescue;
 mod restore;
 mod restore_extraction;
 mod restore_registry;

@@ -138,3 +138,62 @@ fn only_a_working_manager_restores_ucp() {
         assert!(!node.follow_audit() && !node.has("input"), "{state}");
     }
 }
+
+impl Node {
+    /// Returns a manager with UCP whose only backup was changed by `commands`.
+    fn with_backup(commands: &str) -> Self {
+        let node = Self::new("active", OWN, Some(OWN));
+        super::restore::run(node.path(), commands);
+        node
+    }
+
+    fn is_unchanged(&self) -> bool {
+        self.has("installed") && !self.has("input") && !self.path().join("work").exists()
+    }
+}
+
+#[test]
+fn a_damaged_or_incomplete_archive_is_never_restored() {
+    if !can_run() || !program("tar") {
+        return;
+    }
+    for (change, rescue) in [
+        ("truncate -s 30000 ucp.tar", "`veritar repair "),
+        (
+            "mkdir u; tar -xpf ucp.tar -C u; rm u/ucp-controller-server-certs/key.pem; tar -cf ucp.tar -C u .",
+            "`veritar extract ",
+        ),
+    ] {
+        let node = Node::with_backup(change);
+        for arguments in [&UNATTENDED[..], &UNATTENDED[..3]] {
+            let (code, log) = node.restore(arguments, &"y\n".repeat(9));
+            assert!(code == 1 && node.is_unchanged() && log.contains(rescue), "{log}");
+        }
+    }
+}
+
+#[test]
+fn a_flawed_archive_needs_a_decision_of_its_own() {
+    if !can_run() || !program("tar") || !program("openssl") {
+        return;
+    }
+    let flawed = || {
+        Node::with_backup(
+            "mkdir u; tar -xpf ucp.tar -C u; tar -tf ucp.tar > names
+         openssl ecparam -name prime256v1 -genkey -noout > u/ucp-controller-server-certs/key.pem
+         tar -cf ucp.tar -C u --no-recursion -T names",
+        )
+    };
+    let node = flawed();
+    let (code, log) = node.restore(&UNATTENDED, "y\ny\n");
+    assert!(code == 1 && node.is_unchanged() && log.contains("--severity certificate/key-mismatch=warning"), "{log}");
+    let (code, log) = node.restore(&UNATTENDED[..3], "n\ny\ny\n");
+    assert!(code == 3 && node.is_unchanged() && log.contains("with the flaws above?"), "{log}");
+    let (code, log) = node.restore(&UNATTENDED[..3], &"y\n".repeat(9));
+    assert!(code == 0 && node.has("input"), "{log}");
+
+    let node = flawed();
+    let (code, log) =
+        node.restore(&[&UNATTENDED[..], &["--severity", "certificate/key-mismatch=warning"]].concat(), "");
+    assert!(code == 0 && node.has("input"), "{log}");
+}

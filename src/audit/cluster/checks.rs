@@ -10,6 +10,7 @@ use std::collections::BTreeSet;
 use jiff::{SignedDuration, Timestamp};
 use veritar_core::code::{self, Code, Severity};
 use veritar_core::{Area, Finding, Location, escaped_short, human_duration};
+use veritar_history::cluster::{AuditedArchive as _, PartKind, registry_origin};
 use veritar_history::document::{ArchiveRecord, Overall, Unverified};
 use veritar_history::{BackupTime, CLOCK_TOLERANCE, Schedule, TimeSource};
 
@@ -20,11 +21,10 @@ use super::selection::{self, Candidates};
 use crate::cluster::BackupSet;
 use crate::losses::Censuses;
 use crate::options::AuditOptions;
-use crate::part::{Part, PartKind, PartStatus};
+use crate::part::{Part, PartStatus};
 use crate::readiness::Readiness;
 use crate::readiness::{MAX_REPEATED, repeated};
-use crate::record::{AuditedArchive as _, DATED_BY_CONTENT, decay_warning, has_decayed};
-use crate::{registry_origin, restore};
+use crate::record::{DATED_BY_CONTENT, decay_warning, has_decayed};
 
 /// Errors with these codes mean that parts which passed individually do not fit together.
 const MISMATCH_CODES: [&Code; 4] = [
@@ -92,6 +92,7 @@ pub(crate) fn check_cluster(
         rehearsed,
         history: archives,
         has_schedules,
+        repeated: options.series.repeated.clone(),
     }
 }
 
@@ -122,9 +123,9 @@ fn choose_restore(
     let earlier = candidates.earlier_set(kinds).filter(is_from_one_cluster);
     let to_restore = if fit_together {
         // One missing or damaged part is no reason to restore older backups of the other parts.
-        candidates.newest_passing(kinds)
+        candidates.newest_restorable(kinds)
     } else {
-        let fallback = earlier.clone().unwrap_or_else(|| candidates.newest_passing(kinds));
+        let fallback = earlier.clone().unwrap_or_else(|| candidates.newest_restorable(kinds));
         keep_first_cluster(fallback, records)
     };
     RestoreChoice { earlier, to_restore }
@@ -171,7 +172,7 @@ fn expected_parts(records: &[ArchiveRecord], cluster: &Cluster, options: &AuditO
     let archives = || cluster.archives.iter().filter_map(|index| records.get(*index));
     let mut known: BTreeSet<PartKind> = archives().filter_map(ArchiveRecord::part).collect();
     // MKE 4 and MSR 4, the successors of UCP and DTR, are each restored from a single backup.
-    if archives().any(restore::is_successor) {
+    if archives().any(veritar_steps::is_successor) {
         return known.into_iter().collect();
     }
     // MSR 3 has its own users, so it can be restored into any cluster.

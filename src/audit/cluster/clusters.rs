@@ -10,14 +10,13 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::path::Path;
 
 use veritar_core::base_name_str;
+use veritar_history::cluster::{AuditedArchive as _, PartKind};
 use veritar_history::directory_words;
 use veritar_history::document::ArchiveRecord;
 
 use super::names::words;
 use super::registries;
 use crate::options::AuditOptions;
-use crate::part::PartKind;
-use crate::record::AuditedArchive as _;
 
 /// The archives of one cluster.
 #[derive(Debug, Default)]

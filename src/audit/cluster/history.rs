@@ -7,12 +7,12 @@ use std::collections::BTreeMap;
 
 use jiff::Timestamp;
 use veritar_core::{Finding, escaped_short, human_bytes};
+use veritar_history::cluster::{AuditedArchive as _, PartKind};
 use veritar_history::document::{ArchiveRecord, Overall};
 use veritar_history::{ItemChoices, is_much_smaller, usual_size};
 
 use crate::losses::{self, Censuses};
-use crate::part::{Part, PartKind};
-use crate::record::AuditedArchive as _;
+use crate::part::Part;
 
 /// The maximum number of earlier archives to compare with.
 const MAX_COMPARED: usize = 9;

@@ -13,12 +13,12 @@
 use jiff::{SignedDuration, Timestamp};
 use veritar_core::code::{self, Code, Severity};
 use veritar_core::{Finding, Location, counted, escaped_message, escaped_short, hex, human_bytes};
+use veritar_history::cluster::registry_origin::{is_storage, is_undated_storage};
+use veritar_history::cluster::{AuditedArchive as _, PartKind};
 use veritar_history::document::{ArchiveRecord, Blob, RegistryBlobs, TaggedImage};
 
 use crate::options::AuditOptions;
-use crate::part::{Part, PartKind, PartStatus};
-use crate::record::AuditedArchive as _;
-use crate::registry_origin::{is_storage, is_undated_storage};
+use crate::part::{Part, PartStatus};
 
 /// The maximum number of images that a message names.
 const MAX_NAMED: usize = 3;

@@ -2,9 +2,8 @@
 //!
 //! In `swarm-node1-2026-12-21.tar.gz`, the identifying word is `node1`. Dates, versions and generic words are ignored.
 
+use veritar_history::cluster::PartKind;
 use veritar_history::identifying_words;
-
-use crate::part::PartKind;
 
 /// Returns the identifying words of a file name. Words such as `swarm` and `ucp` are left out, because they only say
 /// which part of a cluster was backed up.

@@ -9,14 +9,13 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use veritar_history::BackupFile;
+use veritar_history::cluster::registry_origin::{belongs_to_dtr, belongs_to_msr_3, is_storage, replica_in_name};
+use veritar_history::cluster::{AuditedArchive as _, PartKind};
 use veritar_history::document::ArchiveRecord;
 
 use super::clusters::Cluster;
 use super::images::are_of_same_registry;
 use crate::options::AuditOptions;
-use crate::part::PartKind;
-use crate::record::AuditedArchive as _;
-use crate::registry_origin::{belongs_to_dtr, belongs_to_msr_3, is_storage, replica_in_name};
 
 /// Moves the backups of additional registries out of `archives`, and returns each such registry as a cluster of its
 /// own.

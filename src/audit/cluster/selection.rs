@@ -10,15 +10,16 @@ use std::cmp::Reverse;
 use std::collections::BTreeMap;
 
 use jiff::Timestamp;
-use veritar_core::code::Severity;
+use veritar_core::code::{self, Severity};
+use veritar_history::cluster::registry_origin::is_undated_storage;
+use veritar_history::cluster::{AuditedArchive as _, PartKind};
 use veritar_history::document::{ArchiveRecord, Overall};
 use veritar_history::{Schedule, SeriesPosition, plausible_times};
+use veritar_steps::flaws;
 
 use super::images;
 use crate::options::AuditOptions;
-use crate::part::{Part, PartKind, PartStatus};
-use crate::record::AuditedArchive as _;
-use crate::registry_origin::is_undated_storage;
+use crate::part::{Part, PartStatus};
 
 /// The maximum number of earlier sets to try, so that thousands of archives cause no noticeable delay.
 const MAX_EARLIER_SETS: usize = 1000;
@@ -78,6 +79,7 @@ impl<'a> Candidates<'a> {
         let candidate = |index: &usize| {
             let record = records.get(*index).filter(|record| !record.is_deleted)?;
             let status = match record.verdict {
+                Overall::Pass if record.has_finding(&code::SOURCE_UNFINISHED) => PartStatus::Damaged,
                 Overall::Pass => PartStatus::Present,
                 Overall::Fail => PartStatus::Damaged,
                 Overall::Inconclusive | Overall::Error => PartStatus::Undecided,
@@ -105,13 +107,16 @@ impl<'a> Candidates<'a> {
         self.set_until(Timestamp::MAX, kinds)
     }
 
-    /// Returns the newest passing archive of each of `kinds`, however old it is. Parts without one are left out.
-    pub(crate) fn newest_passing(&self, kinds: &[PartKind]) -> Vec<Part> {
+    /// Returns the newest passing archive of each of `kinds`, however old it is, or else the newest that is only
+    /// flawed. Parts with neither are left out.
+    pub(crate) fn newest_restorable(&self, kinds: &[PartKind]) -> Vec<Part> {
+        let has_passed = |archive: &Candidate| archive.status == PartStatus::Present;
+        let is_flawed = |archive: &Candidate| self.records.get(archive.index).and_then(flaws).is_some();
         let newest = |kind: &PartKind| {
             let of_kind = self.archives.iter().filter(|archive| archive.kind == *kind);
-            let passed = of_kind.filter(|archive| archive.status == PartStatus::Present);
-            let archive = passed.max_by_key(|archive| archive.recency())?.index;
-            Some(Part { kind: *kind, status: PartStatus::Present, archive: Some(archive) })
+            let restorable = of_kind.filter(|archive| has_passed(archive) || is_flawed(archive));
+            let archive = restorable.max_by_key(|archive| (has_passed(archive), archive.recency()))?;
+            Some(Part { kind: *kind, status: archive.status, archive: Some(archive.index) })
         };
         kinds.iter().filter_map(newest).collect()
     }

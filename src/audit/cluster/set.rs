@@ -3,16 +3,17 @@
 use std::collections::BTreeSet;
 
 use jiff::Timestamp;
-use veritar_core::code::Severity;
+use veritar_core::code::{self, Severity};
 use veritar_core::{Finding, escaped_short};
+use veritar_history::cluster::{AuditedArchive as _, PartKind};
 use veritar_history::document::{ArchiveRecord, Overall};
+use veritar_steps::{ClusterRestore, RestoreTarget, Step, UserOptions, flaws, rescue};
 
 use crate::alarms::is_alarming_in_cluster;
 use crate::options::AuditOptions;
-use crate::part::{Part, PartKind, PartStatus};
+use crate::part::Part;
 use crate::readiness::Readiness;
-use crate::record::AuditedArchive as _;
-use crate::restore::{ClusterRestore, PlannedRestoreStep, RestoreTarget};
+use crate::record::{describe_flaws, offer_flawed};
 
 /// The maximum number of hosts, and of directories, that a report names for a cluster.
 const MAX_NAMED: usize = 3;
@@ -31,7 +32,8 @@ pub struct BackupSet {
     /// The newest earlier set in which every part passed. It is looked for only if `parts` cannot be restored together.
     pub earlier: Option<Vec<Part>>,
     /// The best archives to restore after a disaster, whether or not the set is ready. These are `parts` if all of them
-    /// passed and fit together. Otherwise they are the `earlier` set or the newest passing archive of each part.
+    /// passed and fit together. Otherwise they are the `earlier` set or the best archive of each part, which may be
+    /// flawed.
     pub to_restore: Vec<Part>,
     /// The record index of the most recently rehearsed archive of each part that has been rehearsed.
     pub rehearsed: Vec<usize>,
@@ -39,6 +41,8 @@ pub struct BackupSet {
     pub history: Vec<usize>,
     /// Whether each part was backed up on several days, so that its age could be checked without a limit.
     pub has_schedules: bool,
+    /// The options with which the archives were verified.
+    pub(super) repeated: UserOptions,
 }
 
 impl BackupSet {
@@ -66,15 +70,30 @@ impl BackupSet {
 
     /// Returns the steps that restore this set if it is ready, and otherwise those for the `earlier` set. The list is
     /// empty if that set is needed but does not exist.
-    pub fn steps(&self, records: &[ArchiveRecord]) -> Vec<PlannedRestoreStep> {
+    pub fn steps(&self, records: &[ArchiveRecord]) -> Vec<Step> {
         let parts = if self.verdict == Readiness::Ready { Some(&self.parts) } else { self.earlier.as_ref() };
-        parts.map(|parts| ClusterRestore::new(parts, records, &RestoreTarget::default()).steps()).unwrap_or_default()
+        parts.map(|parts| self.restore_of(parts, records, &RestoreTarget::default()).steps()).unwrap_or_default()
     }
 
     /// Returns the steps that restore as much of the cluster as possible. [`Self::losses`] says what they cannot
-    /// restore. The list is empty if no archive passed.
-    pub fn lossy_steps(&self, records: &[ArchiveRecord]) -> Vec<PlannedRestoreStep> {
-        ClusterRestore::new(&self.to_restore, records, &RestoreTarget::default()).steps()
+    /// restore. The list is empty if no archive can be restored.
+    pub fn lossy_steps(&self, records: &[ArchiveRecord]) -> Vec<Step> {
+        self.restore(records, &RestoreTarget::default()).steps()
+    }
+
+    /// Prepares the restore of [`Self::to_restore`].
+    pub fn restore<'a>(&'a self, records: &'a [ArchiveRecord], target: &'a RestoreTarget) -> ClusterRestore<'a> {
+        self.restore_of(&self.to_restore, records, target)
+    }
+
+    fn restore_of<'a>(
+        &'a self,
+        parts: &[Part],
+        records: &'a [ArchiveRecord],
+        target: &'a RestoreTarget,
+    ) -> ClusterRestore<'a> {
+        let archives: Vec<&ArchiveRecord> = parts.iter().filter_map(|part| records.get(part.archive?)).collect();
+        ClusterRestore::new(&archives, target, &self.repeated)
     }
 
     /// Describes the data that a restore would lose. The list is empty if the set is ready and no newer backup has
@@ -94,26 +113,36 @@ impl BackupSet {
 
         let failure_note = failure_note.unwrap_or_default();
         let Some(record) = restored.and_then(|index| records.get(index)) else {
-            // A passing archive is only left out of a restore if it comes from another cluster.
-            let reason = match self.newest_passing(part.kind, records) {
-                Some(other) => format!("{} comes from another cluster", escaped_short(other.file_name().as_bytes())),
-                None if part.status == PartStatus::Missing => "there is no backup".to_owned(),
-                None => "no backup passes".to_owned(),
-            };
-            return Some(format!("{title}: everything, because {reason}{failure_note}"));
+            return Some(format!("{title}: {}{failure_note}", self.loss_without_archive(part.kind, records)));
         };
-        Some(match record.taken() {
-            None => format!("{title}: all changes since the backup, whose time is unknown{failure_note}"),
-            Some(taken) => {
-                format!("{title}: all changes after {}{failure_note}", taken.strftime("%Y-%m-%d %H:%M UTC"))
-            }
-        })
+        let changes = match record.taken() {
+            None => "all changes since the backup, whose time is unknown".to_owned(),
+            Some(taken) => format!("all changes after {}", taken.strftime("%Y-%m-%d %H:%M UTC")),
+        };
+        Some(format!("{title}: {changes}{}{failure_note}", describe_flaws(record).unwrap_or_default()))
     }
 
-    /// Returns the newest archive of a part that still exists and has passed.
-    fn newest_passing<'a>(&self, kind: PartKind, records: &'a [ArchiveRecord]) -> Option<&'a ArchiveRecord> {
-        let mut archives = self.history.iter().filter_map(|index| records.get(*index));
-        archives.rfind(|record| record.part() == Some(kind) && !record.is_deleted && record.verdict == Overall::Pass)
+    /// Describes the loss of a part that the steps do not restore.
+    fn loss_without_archive(&self, kind: PartKind, records: &[ArchiveRecord]) -> String {
+        let archives = self.history.iter().rev().filter_map(|index| records.get(*index));
+        let archives: Vec<&ArchiveRecord> =
+            archives.filter(|record| record.part() == Some(kind) && !record.is_deleted).collect();
+        let name = |record: &ArchiveRecord| escaped_short(record.file_name().as_bytes());
+        let has_passed =
+            |record: &ArchiveRecord| record.verdict == Overall::Pass && !record.has_finding(&code::SOURCE_UNFINISHED);
+        let is_unchecked = |record: &ArchiveRecord| matches!(record.verdict, Overall::Inconclusive | Overall::Error);
+        // A restorable archive is only left out if it comes from another cluster.
+        if let Some(other) = archives.iter().find(|record| has_passed(record) || flaws(record).is_some()) {
+            format!("everything, because {} comes from another cluster", name(other))
+        } else if let Some(unchecked) = archives.iter().find(|record| is_unchecked(record)) {
+            format!("unknown, because {} could not be checked", name(unchecked))
+        } else if let Some(rescue) = archives.iter().find_map(|record| rescue(record, &self.repeated)) {
+            format!("what cannot be saved by hand, because no backup passes; {rescue}")
+        } else if archives.is_empty() {
+            "everything, because there is no backup".to_owned()
+        } else {
+            "everything, because no backup has any data".to_owned()
+        }
     }
 
     /// Returns a clause that explains why the newest archive of a part cannot be used. Returns `None` if that archive
@@ -132,6 +161,9 @@ impl BackupSet {
             return None;
         }
 
+        if let Some(offer) = offer_flawed(newest) {
+            return Some(offer);
+        }
         let reason = newest.failure().unwrap_or_else(|| "it does not pass".to_owned());
         Some(format!("; the newest backup, {}, cannot be used: {reason}", newest.source))
     }

@@ -3,15 +3,16 @@
 use jiff::Timestamp;
 use veritar_core::code::{self, Severity};
 use veritar_core::{Area, Container, FindingKind, base_name_str, escaped_short, parent_path_str};
+use veritar_history::cluster::{AuditedArchive as _, doubts_only_completeness, irregular_end};
 use veritar_history::document::{ArchiveRecord, ChainPosition, Finding, Overall};
 use veritar_history::{BackupSize, BackupTime, SeriesPosition, TimeSource, date_in};
+use veritar_steps::flaws;
 
 use super::copies::FileIdentity;
 use super::grouping::{File, Group, Member};
 use super::levels::{self, Extent};
 use super::links;
 use crate::options::AuditOptions;
-use crate::record::{AuditedArchive as _, doubts_only_completeness, irregular_end};
 
 /// One run of a backup job.
 #[derive(Debug)]
@@ -22,6 +23,8 @@ pub(crate) struct Backup {
     pub(crate) condition: Condition,
     /// The kind of the most serious warning about damaged or missing data. The archive can pass all the same.
     pub(crate) doubt: Option<FindingKind>,
+    /// Whether it does not pass, but can be restored all the same.
+    pub(crate) is_only_flawed: bool,
     /// The members with bad content, if the archive around them is intact.
     pub(crate) bad_members: Vec<String>,
     pub(crate) time: Option<BackupTime>,
@@ -157,6 +160,12 @@ fn bad_members(record: &ArchiveRecord) -> Option<Vec<String>> {
     Some(members)
 }
 
+/// Whether a rejected archive was written completely, and passes with the options of this audit.
+fn has_accepted_flaws(record: &ArchiveRecord) -> bool {
+    let has_passed = record.verdict == Overall::Pass || record.lacks_only_rules();
+    has_passed && record.receipt.is_some() && !record.has_finding(&code::SOURCE_UNFINISHED)
+}
+
 fn doubt(record: &ArchiveRecord) -> Option<FindingKind> {
     let warnings = record.findings.iter().filter(|finding| finding.severity == Severity::Warning);
     warnings.map(Finding::kind).filter(|kind| kind.is_about_lost_data()).min()
@@ -186,6 +195,8 @@ impl Backup {
             volatile_bytes: facts.volatile_bytes,
             condition,
             doubt: record.and_then(doubt),
+            is_only_flawed: record
+                .is_some_and(|record| flaws(record).is_some() || (file.is_rejected() && has_accepted_flaws(record))),
             bad_members: record.and_then(bad_members).unwrap_or_default(),
             time: member.dated.time,
             bytes,

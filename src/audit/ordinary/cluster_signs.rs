@@ -4,10 +4,10 @@
 //! count as ready, because UCP cannot be restored from it.
 
 use veritar_core::{base_name_str, parent_path_str};
+use veritar_history::cluster::PartKind;
 use veritar_history::directory_words;
 
 use super::grouping::{File, Group};
-use crate::part::PartKind;
 
 /// The number of components at the end of a path that can name a product, as in `dtr/2026/12/21/images.tar`.
 const NEAREST_COMPONENTS: usize = 5;

@@ -6,6 +6,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use jiff::{SignedDuration, Timestamp};
+use veritar_history::cluster::AuditedArchive as _;
 use veritar_history::document::ArchiveRecord;
 use veritar_history::{Census, Loss, words_of};
 
@@ -14,7 +15,6 @@ use super::grouping::{self, Group};
 use super::{contents, trends};
 use crate::losses::{self, Censuses};
 use crate::options::AuditOptions;
-use crate::record::AuditedArchive as _;
 
 /// This many of the newest backups of a series are kept, and as many intact ones.
 const KEPT_BACKUPS: usize = 60;

@@ -7,13 +7,13 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use jiff::SignedDuration;
 use veritar_core::parent_path_str;
+use veritar_history::cluster::AuditedArchive as _;
 use veritar_history::{Census, ItemKind, stable_path, words_of};
 
 use super::grouping::{File, Group, Member};
 use super::levels::{self, Content};
 use crate::losses::Censuses;
 use crate::options::AuditOptions;
-use crate::record::AuditedArchive as _;
 
 /// A series is compared with at most this many others in its directory.
 const MAX_CANDIDATES: usize = 64;

@@ -24,6 +24,7 @@ mod joins;
 mod levels;
 mod links;
 mod lost_files;
+mod last_resort;
 mod mounts;
 mod runs;
 mod steps;
@@ -38,8 +39,9 @@ pub use steps::NewestChain;
 use std::collections::BTreeSet;
 
 use jiff::{SignedDuration, Timestamp};
+use veritar_core::Finding;
 use veritar_core::code::{self, Severity};
-use veritar_core::{Finding, human_duration, shell_quoted};
+use veritar_history::cluster::AuditedArchive as _;
 use veritar_history::document::{ArchiveRecord, Overall};
 use veritar_history::{Loss, date_in};
 
@@ -48,7 +50,6 @@ use crate::details::Details;
 use crate::losses::{Censuses, HiddenLoss};
 use crate::options::{AuditOptions, SkippedFile};
 use crate::readiness::Readiness;
-use crate::record::AuditedArchive as _;
 use cluster_signs::ClusterSign;
 use grouping::Group;
 
@@ -89,7 +90,8 @@ impl SeriesAudit {
     pub fn as_reported(&self, index: usize, mut record: ArchiveRecord) -> ArchiveRecord {
         if self.accepted.contains(&index) {
             record.verdict = Overall::Pass;
-            for finding in record.findings.iter_mut().filter(|finding| crate::record::doubts_only_completeness(finding))
+            for finding in
+                record.findings.iter_mut().filter(|finding| veritar_history::cluster::doubts_only_completeness(finding))
             {
                 finding.severity = Severity::Info;
             }
@@ -126,6 +128,8 @@ pub struct Series {
     pub(crate) backups: Vec<Backup>,
     /// The positions in `backups` of the archives to restore. There are several if the last one is incremental.
     pub(crate) to_restore: Vec<usize>,
+    /// Whether the archives should be those of a cluster, which the steps for ordinary files would not restore.
+    is_of_cluster: bool,
     /// The series that is restored in place of this one, because both are of the same etcd cluster.
     restored_with: Option<String>,
     /// The items of earlier backups that the newest intact one lacks.
@@ -141,7 +145,7 @@ pub struct Series {
 impl Series {
     /// Returns the record indexes of the newest archive and of the archives to restore.
     pub fn selected(&self) -> BTreeSet<usize> {
-        self.newest().into_iter().chain(self.restored()).filter_map(|backup| backup.record).collect()
+        self.newest().into_iter().chain(self.best_chain()).filter_map(|backup| backup.record).collect()
     }
 
     /// Presents the series as an archive with the findings of the audit, for report formats that know only archives.
@@ -214,33 +218,6 @@ impl Series {
     pub(crate) fn lost_time(&self, now: Timestamp) -> Option<SignedDuration> {
         let start = self.restored().last()?.start()?;
         Some(now.duration_since(start)).filter(|lost| !lost.is_negative())
-    }
-
-    /// Describes what a restore at `now` loses. Returns `None` if the series is ready, or if that cannot be said.
-    pub(crate) fn loss(&self, now: Timestamp) -> Option<String> {
-        let Some(restored) = self.restored().last() else {
-            if let Some(backup) = self.existing().rfind(|backup| !backup.bad_members.is_empty()) {
-                let members = match backup.bad_members.as_slice() {
-                    [only] => only.clone(),
-                    several => format!("{} members", several.len()),
-                };
-                let archive = shell_quoted(&backup.path);
-                return Some(format!(
-                    "the content of {members}; `veritar extract {archive} --to DIRECTORY` returns the rest"
-                ));
-            }
-            let is_certain = self.existing().all(|backup| !matches!(backup.condition, Condition::Unchecked(_)));
-            return is_certain.then(|| "everything, because no backup can be restored".to_owned());
-        };
-        if self.verdict == Readiness::Ready {
-            return None;
-        }
-        let lost = self.lost_time(now).filter(|lost| lost.as_mins() > 0);
-        let length = lost.map(|lost| format!(" (up to {})", human_duration(lost.as_secs()))).unwrap_or_default();
-        let database = self.unrestored_losses().find(|loss| loss.is_severe);
-        let more = database
-            .map(|loss| format!(", and those of {} after {}", loss.subject(), loss.last.time.strftime("%Y-%m-%d")));
-        Some(format!("all changes after {}{length}{}", restored.time_text(), more.unwrap_or_default()))
     }
 
     /// Returns the first losses that the archives to restore also have.

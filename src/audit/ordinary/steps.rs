@@ -5,13 +5,12 @@ use std::collections::BTreeMap;
 
 use veritar_core::{Finding, code, escaped_short};
 use veritar_history::Loss;
-use veritar_history::document::{ArchiveRecord, Database};
-use veritar_steps::{DatabaseNames, SeriesRestore};
+use veritar_history::document::{ArchiveRecord, Database, DumpScope};
+use veritar_steps::{DatabaseNames, SeriesRestore, Step};
 
 use super::{Backup, Condition, Series};
 use crate::losses::last_archive;
 use crate::options::SeriesOptions;
-use crate::restore::PlannedRestoreStep;
 
 /// The archives that the newest backup of a series needs.
 #[derive(Debug)]
@@ -37,7 +36,7 @@ impl Series {
     }
 
     /// Returns `last` and the backups that it builds on, oldest first.
-    fn chain_to<'s>(&'s self, last: Option<&'s Backup>) -> Vec<&'s Backup> {
+    pub(super) fn chain_to<'s>(&'s self, last: Option<&'s Backup>) -> Vec<&'s Backup> {
         let mut chain: Vec<_> = std::iter::successors(last, |backup| self.backups.get(backup.predecessor?)).collect();
         chain.reverse();
         chain
@@ -48,24 +47,34 @@ impl Series {
         records: &[ArchiveRecord],
         options: &SeriesOptions,
         names: &mut DatabaseNames,
-    ) -> Vec<PlannedRestoreStep> {
+    ) -> Vec<Step> {
         if let Some(other) = &self.restored_with {
             let other = escaped_short(other.as_bytes());
             let action = format!("Restore this etcd member from the snapshot of {other}, which lists the same members");
             let needs =
                 vec!["if these are separate clusters with the same addresses, audit each on its own".to_owned()];
-            return vec![PlannedRestoreStep { action, needs, ..PlannedRestoreStep::default() }];
+            return vec![Step { action, needs, ..Step::default() }];
         }
 
         let options = &options.repeated;
-        let archives: Vec<&ArchiveRecord> = self.restored().filter_map(|backup| records.get(backup.record?)).collect();
+        let chain = self.best_chain();
+        let archives: Vec<&ArchiveRecord> = chain.iter().filter_map(|backup| records.get(backup.record?)).collect();
         let mut steps = SeriesRestore { archives: &archives, label: &self.label, options }.steps(names);
+        if chain.first().is_some_and(|first| first.is_incremental)
+            && let Some(extraction) = steps.first_mut()
+        {
+            extraction.check =
+                Some("your oldest files are there; if not, find the full backup, and audit again".to_owned());
+            extraction.warning = Some(
+                "The first archive is not known to be a full backup. If it is not one, older files will be missing.",
+            );
+        }
         for ((chain, losses), number) in self.recoveries(records).into_iter().zip(1..) {
             let archives: Vec<&ArchiveRecord> = chain.iter().filter_map(|index| records.get(*index)).collect();
             let label = &format!("{}-{number}", self.label);
             steps.extend(SeriesRestore { archives: &archives, label, options }.recovery_steps(&losses));
         }
-        steps.into_iter().map(Into::into).collect()
+        steps
     }
 
     /// Returns the record indexes of the archives from which the steps recover lost items.
@@ -93,7 +102,7 @@ impl Series {
     }
 
     fn restored_record<'r>(&self, records: &'r [ArchiveRecord]) -> Option<&'r ArchiveRecord> {
-        records.get(self.restored().last()?.record?)
+        records.get(self.best_chain().last()?.record?)
     }
 }
 
@@ -101,7 +110,9 @@ impl Series {
 pub(super) fn coordinate(listed: &mut [Series], records: &[ArchiveRecord]) {
     let databases =
         |series: &Series| series.restored_record(records).map(ArchiveRecord::all_databases).unwrap_or_default();
-    listed.sort_by_cached_key(|series| !databases(series).iter().any(Database::has_accounts));
+    listed.sort_by_cached_key(|series| {
+        databases(series).iter().map(Database::scope).min().unwrap_or(DumpScope::Database)
+    });
 
     let mut by_cluster = BTreeMap::<String, Vec<(u64, &mut Series)>>::new();
     for series in listed {

@@ -7,17 +7,15 @@
 use schemars::JsonSchema;
 use serde::ser::{Error as _, SerializeSeq as _};
 use serde::{Deserialize, Serialize, Serializer};
+use veritar_history::cluster::{AuditedArchive as _, PartKind};
 use veritar_history::document::{ArchiveRecord, Finding, Overall, Tool, Unverified};
-use veritar_steps::DatabaseNames;
+use veritar_steps::{DatabaseNames, Step};
 
 use super::series_json::SeriesDocument;
 use crate::assessment::Audit;
 use crate::ordinary::SeriesAudit;
 use crate::packed::PackedRecords;
-use crate::part::PartKind;
 use crate::readiness::Readiness;
-use crate::record::AuditedArchive as _;
-use crate::restore::PlannedRestoreStep;
 
 /// The readiness of clusters and other series of backups for a restore.
 #[derive(Debug, Serialize, JsonSchema)]
@@ -246,7 +244,7 @@ impl<'a> BackupSet<'a> {
     fn of(set: &'a crate::cluster::BackupSet, records: &'a [ArchiveRecord]) -> Self {
         let (from, to) = set.period(records);
         let part = |part: &crate::part::Part| Part::of(part, records);
-        let steps = |steps: Vec<PlannedRestoreStep>| steps.into_iter().map(RestoreStep::from).collect();
+        let steps = |steps: Vec<Step>| steps.into_iter().map(RestoreStep::from).collect();
         Self {
             verdict: set.verdict.as_str(),
             cluster: set.cluster.as_deref(),
@@ -293,10 +291,10 @@ impl<'a> Backup<'a> {
     }
 }
 
-impl From<PlannedRestoreStep> for RestoreStep {
-    fn from(step: PlannedRestoreStep) -> Self {
+impl From<Step> for RestoreStep {
+    fn from(step: Step) -> Self {
         let command = step.script();
-        let PlannedRestoreStep { action, warning, needs, check, .. } = step;
+        let Step { action, warning, needs, check, .. } = step;
         Self { action, warning: warning.map(str::to_owned), needs, command, check }
     }
 }

@@ -6,12 +6,12 @@ use std::collections::BTreeSet;
 use std::io;
 
 use veritar_core::{FindingKind, escaped, escaped_message};
+use veritar_history::cluster::AuditedArchive as _;
 use veritar_history::document::ArchiveRecord;
 use veritar_report::{GREEN, RED, TextWriter};
 
 use crate::cluster::BackupSet;
 use crate::part::{Part, PartStatus};
-use crate::record::AuditedArchive as _;
 
 pub(super) const TIME_FORMAT: &str = "%Y-%m-%d %H:%M UTC";
 

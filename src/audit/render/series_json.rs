@@ -43,7 +43,8 @@ pub(crate) struct SeriesDocument<'a> {
     /// A description of what a restore would lose. Absent if the series is ready.
     #[serde(skip_serializing_if = "Option::is_none")]
     loss: Option<String>,
-    /// The steps that restore `to_restore`. They do not need root, unless files must get their owners back.
+    /// The steps that restore `to_restore`. They do not need root, unless files must get their owners back. If no
+    /// backup passes, they restore the newest one without damage, and `loss` says what is wrong with it.
     steps: Vec<RestoreStep>,
     /// The items of earlier backups that the newest intact backup lacks.
     #[serde(skip_serializing_if = "<[Loss]>::is_empty")]
@@ -88,7 +89,7 @@ impl<'a> SeriesDocument<'a> {
             findings: series.findings.iter().map(Finding::from).collect(),
             to_restore: series.restored().map(|backup| &*backup.path).collect(),
             lost_seconds: series.lost_time(now).map(|lost| lost.as_secs()),
-            loss: series.loss(now),
+            loss: series.loss(records, &audit.options),
             steps: series.steps(records, &audit.options.series, names).into_iter().map(RestoreStep::from).collect(),
             lost_items: &series.losses,
             contents: series.contents.as_ref(),

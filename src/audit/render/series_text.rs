@@ -39,8 +39,8 @@ pub(crate) fn write_series(
     for series in &shown {
         write_status(out, series, audit, records)?;
         write_findings(out, series, options, &mut explained)?;
-        if let Some(loss) = series.loss(audit.options.restore_time) {
-            out.headline(&format!("{YELLOW}A restore loses{YELLOW:#} "), &format!("{loss}."))?;
+        if let Some(loss) = series.loss(records, &audit.options) {
+            out.headline(&format!("{YELLOW}A restore loses{YELLOW:#} "), &format!("{}.", escaped_message(&loss)))?;
         }
         writeln!(out)?;
     }

@@ -7,6 +7,7 @@ use std::io;
 
 use veritar_core::code::Severity;
 use veritar_core::{counted, counted_as, escaped, escaped_message, escaped_short, human_bytes, human_duration};
+use veritar_history::cluster::AuditedArchive as _;
 use veritar_history::document::{ArchiveRecord, Unverified};
 use veritar_report::{DIMMED, GREEN, RED, TextWriter, YELLOW, explain_finding, write_message};
 
@@ -15,7 +16,6 @@ use crate::alarms::warns_of_loss;
 use crate::assessment::Audit;
 use crate::cluster::BackupSet;
 use crate::readiness::Readiness;
-use crate::record::AuditedArchive as _;
 use crate::render::RestoreStep;
 use crate::render::parts::{TIME_FORMAT, write_parts};
 
@@ -133,7 +133,7 @@ fn write_only_cluster(
 
     let can_restore = !set.to_restore.is_empty();
     let has_steps = can_restore && options.has_steps_for(set.verdict);
-    let losses = if can_restore { set.losses(records) } else { Vec::new() };
+    let losses = if can_restore || set.verdict == Readiness::NotReady { set.losses(records) } else { Vec::new() };
     write_restore_losses(out, &losses)?;
     if has_steps {
         write_steps(out, set, records)?;
@@ -266,9 +266,14 @@ fn total_line(audit: &Audit, records: &[ArchiveRecord]) -> String {
     format!("{} {}{reason}{}", styled(audit.verdict), totals.join("; "), problems(audit))
 }
 
-/// Returns the end of the summary line, which names the series that are not ready and counts the losses.
+/// Returns the end of the summary line, which has the worst finding about a cluster, names the series that are not
+/// ready, and counts the losses.
 fn problems(audit: &Audit) -> String {
     let mut text = String::new();
+    let failing = audit.sets.iter().filter(|set| set.verdict != Readiness::Ready);
+    if let Some(cause) = failing.flat_map(|set| &set.findings).min_by_key(|finding| finding.precedence()) {
+        text += &format!("; {}", escaped_message(&cause.message));
+    }
     let all_series = audit.series.counted();
     for verdict in [Readiness::NotReady, Readiness::Undecided] {
         let affected = || all_series.iter().filter(|series| series.verdict == verdict);

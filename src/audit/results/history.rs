@@ -10,11 +10,11 @@ use std::io;
 use jiff::Timestamp;
 use serde::{Deserialize, Serialize};
 use veritar_backup::Readers;
+use veritar_history::cluster::AuditedArchive as _;
 use veritar_history::document::{ArchiveRecord, Overall};
 use veritar_history::{Census, ItemKind};
 
 use super::storage::ResultStorage;
-use crate::record::AuditedArchive as _;
 
 /// The name is hidden, so a search for backups skips it.
 pub(super) const DIRECTORY: &str = ".history";

@@ -35,12 +35,13 @@ use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use jiff::{SignedDuration, Timestamp};
 use serde::{Deserialize, Serialize};
 use veritar_core::{code, hex};
+use veritar_history::cluster::AuditedArchive as _;
 use veritar_history::document::{ArchiveRecord, Overall, Unverified};
 use veritar_io::{ArchivePath, map_in_parallel};
 use veritar_verify::{FolderChecksums, VerifyOptions};
 
 use crate::error::AuditError;
-use crate::record::{AuditedArchive as _, without_secret_names};
+use crate::record::without_secret_names;
 use decay::{IntactFile, IntactFiles, write_stamp};
 use history::{History, Identity, Sighting};
 use storage::{FirstError, Presence, ResultStorage};

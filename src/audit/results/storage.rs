@@ -11,6 +11,7 @@ use std::sync::{Mutex, PoisonError};
 use std::time::{Duration, Instant};
 
 use rustix::fs::{Mode, OFlags};
+use tempfile::SpooledTempFile;
 use veritar_backup::{Files, PublishError, Readers, Target, is_partial_name};
 use veritar_core::escaped_path;
 use veritar_io::{ArchivePath, ReadAt};
@@ -134,13 +135,13 @@ impl ResultStorage {
                 if mode & WRITABLE_BY_ALL != 0 {
                     return Err(AuditError::Usage(format!(
                         "all users can write to the results directory {shown}, and could forge a verdict; \
-                         run `chmod o-w` on it, and delete the files in it"
+                         run `chmod o-w` on it or mount it with `dir_mode=0770`, and delete the files in it"
                     )));
                 }
                 if let Some(parent) = unsafe_ancestor(directory) {
                     return Err(AuditError::Usage(format!(
                         "another user may have put the results directory {shown} into {}, to forge a verdict; use \
-                         another directory",
+                         another directory, or `chown` it to this user if you have created it",
                         escaped_path(&parent)
                     )));
                 }
@@ -173,6 +174,15 @@ impl ResultStorage {
     fn at(target: Target, readers: Readers) -> Result<Self, PublishError> {
         let listing = target.directory().is_none().then(Mutex::default);
         Ok(Self { files: target.result_files(readers)?, listing, target, is_writable: AtomicBool::new(false) })
+    }
+
+    /// Returns a temporary file that holds up to `max_bytes` in memory. The container of a job can write only to the
+    /// results, so the file is there if possible.
+    pub(super) fn spool(&self, max_bytes: usize) -> SpooledTempFile {
+        match self.target.directory() {
+            Some(directory) => SpooledTempFile::new_in(max_bytes, directory),
+            None => SpooledTempFile::new(max_bytes),
+        }
     }
 
     /// Whether a directory certainly has nothing with this name.

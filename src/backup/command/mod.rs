@@ -20,6 +20,7 @@ use veritar_archive::{
     ContentKind, ContentOrigin, FileName, HEAD_BYTES, SingleFile, Treatment, classify, is_sqlite_file, treatment,
 };
 use veritar_core::{escaped_path, to_u64};
+use veritar_io::process::{Command, PathState};
 
 use crate::context::BackupContext;
 use crate::error::BackupError;
@@ -29,7 +30,6 @@ use crate::naming::{command_series, named_archive_name, sanitize};
 use crate::product::{Inspection, PlannedStep, Product, ProductReport};
 use crate::product_file;
 use crate::publish::Target;
-use crate::run::{Command, PathState};
 use cleanup::{Cleanup, PendingRemoval};
 
 const BACKUP_ACTION: &str = "run the backup command";

@@ -3,9 +3,10 @@
 //! DTR (Docker Trusted Registry) is an image registry. Its backup command logs in to the cluster manager UCP, and reads
 //! from one *replica* (instance) of DTR.
 
+use veritar_io::process::CommandError;
+
 use crate::error::BackupError;
 use crate::known_errors::{self, KnownError};
-use crate::run::CommandError;
 
 const KNOWN_ERRORS: &[KnownError] = &[
     (

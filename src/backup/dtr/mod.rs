@@ -18,7 +18,9 @@ use std::ffi::OsString;
 use std::io::Write;
 
 use veritar_core::{Secret, escaped_path, escaped_short};
+use veritar_history::cluster::ProductImage;
 use veritar_history::document::Receipt;
+use veritar_io::process::{Command, CommandFailure};
 
 use crate::client::logged_errors;
 use crate::context::BackupContext;
@@ -26,9 +28,8 @@ use crate::docker::{self, Container, ContainerScope, Version, container_names};
 use crate::error::BackupError;
 use crate::naming::archive_name;
 use crate::product::{Inspection, PlannedStep, Product, ProductReport};
-use crate::product_image::ProductImage;
+use crate::product_image::choose_image;
 use crate::publish::{History, Target};
-use crate::run::{Command, CommandFailure};
 use crate::volume::mount_facts;
 use replica::{container_of, mounted_storage, port_facts, registry_version, replicas, validate_replica_id};
 use ucp_ca::UcpCa;
@@ -158,7 +159,7 @@ impl Dtr {
         })?;
 
         let image = self.options.image.as_deref();
-        let image = ProductImage::Dtr.choose(image, registry, &version, warnings)?;
+        let image = choose_image(ProductImage::Dtr, image, registry, &version, warnings)?;
         Ok((image, version))
     }
 

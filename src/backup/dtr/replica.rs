@@ -6,11 +6,11 @@
 use std::path::Path;
 
 use veritar_core::{base_name_str, escaped_short};
+use veritar_io::process::Command;
 
 use crate::context::BackupContext;
 use crate::docker::{Container, Mount, Version};
 use crate::error::BackupError;
-use crate::run::Command;
 
 /// The number of hexadecimal digits in a replica ID.
 const REPLICA_ID_DIGITS: usize = 12;

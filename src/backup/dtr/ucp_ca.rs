@@ -12,10 +12,10 @@ use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
 use sha2::{Digest as _, Sha256};
 use veritar_core::{escaped, escaped_path};
+use veritar_io::process::Command;
 
 use crate::context::BackupContext;
 use crate::error::BackupError;
-use crate::run::Command;
 
 /// The maximum size of a file with CA certificates.
 const MAX_PEM_BYTES: usize = 64 << 10;

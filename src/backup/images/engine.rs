@@ -9,6 +9,8 @@
 use std::ffi::OsStr;
 use std::path::Path;
 
+use veritar_io::process::Command;
+
 use super::{Storage, directory_series};
 use crate::client::lines;
 use crate::context::BackupContext;
@@ -20,7 +22,6 @@ use crate::dtr::replica::{
 use crate::error::BackupError;
 use crate::msr::swarm::{REGISTRY_SERVICE, Task};
 use crate::naming::hostname;
-use crate::run::Command;
 use crate::volume::{DockerVolume, mount_facts, validate_volume};
 
 /// Finds the storage of the images, given the user's choice of `volume` and `replica`.

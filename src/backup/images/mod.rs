@@ -29,6 +29,7 @@ use std::path::{Path, PathBuf};
 
 use veritar_archive::{ChangedFile, FileChange, PackOptions, estimate_size, pack};
 use veritar_core::{escaped, escaped_path, escaped_short};
+use veritar_io::process::Command;
 
 use crate::context::BackupContext;
 use crate::error::BackupError;
@@ -36,7 +37,6 @@ use crate::kubernetes::KubernetesCluster;
 use crate::naming::{archive_name, hostname};
 use crate::product::{Inspection, PlannedStep, Product, ProductReport};
 use crate::product_file;
-use crate::run::Command;
 use crate::volume::validate_volume;
 
 /// The maximum number of paths in one warning.

@@ -12,6 +12,8 @@ pub(crate) mod swarm;
 use std::io::Write;
 
 use veritar_core::{base_name_str, escaped_path, escaped_short};
+use veritar_history::cluster::Orchestrator;
+use veritar_io::process::Command;
 
 use crate::client::{lines, unexpected_output, with_hint};
 use crate::context::BackupContext;
@@ -20,17 +22,7 @@ use crate::error::BackupError;
 use crate::kubernetes::{KubernetesCluster, validate_name};
 use crate::naming::{archive_name, hostname};
 use crate::product::{Inspection, PlannedStep, Product, ProductReport};
-use crate::run::Command;
 use swarm::{API_SERVICE, Task};
-
-/// The system that runs the containers of MSR 3.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub enum Orchestrator {
-    /// MSR is a Helm release, or is managed by an operator.
-    Kubernetes,
-    /// MSR is a stack.
-    Swarm,
-}
 
 /// Options for a backup of MSR 3.
 #[derive(Debug, Clone)]

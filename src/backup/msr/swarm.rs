@@ -6,12 +6,12 @@
 use std::path::Path;
 
 use veritar_core::{base_name_str, escaped_short};
+use veritar_io::process::Command;
 
 use crate::context::BackupContext;
 use crate::docker::{Container, ContainerScope, Mount, container_names};
 use crate::dtr::replica::STORAGE_PATH;
 use crate::error::BackupError;
-use crate::run::Command;
 
 pub(super) const API_SERVICE: &str = "msr-api-server";
 pub(crate) const REGISTRY_SERVICE: &str = "msr-registry";

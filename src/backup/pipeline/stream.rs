@@ -19,6 +19,7 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use veritar_archive::{FileName, PackError};
 use veritar_core::SecretProvider;
 use veritar_history::document::VerifiedBytes;
+use veritar_io::process::CommandFailure;
 use veritar_io::{BufferedSource, ChunkSender, chunk_channel};
 use veritar_verify::{Archive, BackupSurvey, SurveyRequest, Verification, VerifyOptions, verify_with_facts};
 
@@ -26,7 +27,6 @@ use crate::encrypt::{ArchiveEncoder, ArchiveEncoding, EncryptError};
 use crate::error::BackupError;
 use crate::product::ProductReport;
 use crate::publish::{ArchiveWriter, PublishError, WrittenArchive};
-use crate::run::CommandFailure;
 
 /// The number of chunks that can be queued for the verifier, 64 MiB in total. The queue is this long so that a briefly
 /// slow verifier does not delay the product, whose engine may be stopped.

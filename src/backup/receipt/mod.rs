@@ -12,6 +12,7 @@ use base64::prelude::BASE64_STANDARD;
 use jiff::Timestamp;
 use veritar_core::{escaped_message, escaped_short, hex};
 use veritar_history::document::{CommandInfo, EncodingInfo, Overall, Receipt, Redundancy};
+use veritar_io::process::{CommandRun, ExitStatus};
 use veritar_report::{ArchiveReport, report_document};
 use veritar_verify::{ParityLayout, Percent, Verdict, Verification};
 
@@ -20,7 +21,6 @@ use crate::encrypt::{ArchiveEncoding, Compression, SeipdVersion};
 use crate::error::BackupError;
 use crate::product::{Inspection, ProductFormat, ProductReport};
 use crate::publish::WrittenArchive;
-use crate::run::{CommandRun, ExitStatus};
 use crate::series::this_machine;
 use encryption_header::encryption_header;
 

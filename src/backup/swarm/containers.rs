@@ -7,10 +7,10 @@ use std::io;
 
 use serde::{Deserialize, Serialize};
 use veritar_core::escaped_short;
+use veritar_io::process::Command;
 
 use crate::context::BackupContext;
 use crate::error::BackupError;
-use crate::run::Command;
 
 /// The maximum number of containers that a warning names.
 const MAX_NAMED: usize = 20;

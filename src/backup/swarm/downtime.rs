@@ -25,6 +25,7 @@ use rustix::event::{PollFd, PollFlags, Timespec, poll};
 use serde::{Deserialize, Serialize};
 use veritar_core::Secret;
 use veritar_io::platform;
+use veritar_io::process::{Command, CommandProgress, isolated};
 use zeroize::Zeroizing;
 
 use super::node::NodeDirectory;
@@ -32,7 +33,6 @@ use super::quorum::SwarmLock;
 use super::restart::{RestartFailure, RestartPlan};
 use crate::context::{BackupContext, CommandRecord};
 use crate::error::BackupError;
-use crate::run::{Command, CommandProgress, isolated};
 
 /// The maximum size of a serialized plan. This is enough for thousands of containers and an unlock key.
 const MAX_PLAN_BYTES: usize = 1 << 20;

@@ -30,6 +30,7 @@ use rustix::io::Errno;
 use veritar_archive::{PackError, PackOptions, PackSummary, estimate_size, pack};
 use veritar_core::{Secret, escaped_path, escaped_short};
 use veritar_io::platform;
+use veritar_io::process::Command;
 
 use crate::context::BackupContext;
 use crate::docker::{EngineInfo, NodeState};
@@ -38,7 +39,6 @@ use crate::naming::{archive_name, sanitize};
 use crate::product::{Inspection, PlannedStep, Product, ProductReport};
 use crate::product_file;
 use crate::publish::PublishError;
-use crate::run::Command;
 use containers::Containers;
 use downtime::with_engine_stopped;
 use node::NodeDirectory;
@@ -46,7 +46,6 @@ use quorum::{Managers, SwarmLock, lock_command};
 use restart::{RestartPlan, check_command, check_configuration, unlock_command};
 
 pub use downtime::run_restart_helper;
-pub use quorum::SWARM_LOCK;
 
 /// The size of the write buffer, which is needed because most members are small.
 const BUFFER_BYTES: usize = 1 << 20;

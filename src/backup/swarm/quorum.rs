@@ -10,15 +10,13 @@ use std::time::{Duration, Instant};
 
 use serde::Deserialize;
 use serde::de::DeserializeOwned;
+use veritar_history::cluster::SWARM_LOCK;
+use veritar_io::process::Command;
 
 use crate::client::{exited_with_error, with_hint};
 use crate::context::BackupContext;
 use crate::docker::parse_json;
 use crate::error::BackupError;
-use crate::run::Command;
-
-/// The name of the config that serves as the lock.
-pub const SWARM_LOCK: &str = "veritar-backup";
 
 /// The label that stores the ID of the node that holds the lock.
 const NODE_LABEL: &str = "veritar.node";

@@ -14,6 +14,7 @@ use std::time::{Duration, Instant};
 
 use serde::{Deserialize, Serialize};
 use veritar_core::Secret;
+use veritar_io::process::Command;
 
 use super::containers::Containers;
 use super::node::NodeDirectory;
@@ -22,7 +23,6 @@ use crate::context::BackupContext;
 use crate::docker::{EngineInfo, NodeState};
 use crate::error::BackupError;
 use crate::known_errors::find_line;
-use crate::run::Command;
 
 /// The time limit for all attempts together, as a multiple of the limit for one attempt (`--stall-timeout`).
 const TOTAL_TIMEOUT_FACTOR: u32 = 5;

@@ -5,10 +5,10 @@
 use std::path::Path;
 
 use veritar_core::escaped_path;
+use veritar_io::process::CommandError;
 
 use crate::error::BackupError;
 use crate::known_errors::{self, KnownError};
-use crate::run::CommandError;
 
 const KNOWN_ERRORS: &[KnownError] = &[
     (&["conflict", "container name", "in use"], IN_PROGRESS),
@@ -52,7 +52,7 @@ pub(super) fn is_about_passphrase(error: &BackupError) -> bool {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::run::{CommandFailure, CommandRun, ExitStatus};
+    use veritar_io::process::{CommandFailure, CommandRun, ExitStatus};
 
     fn explained(stderr: &str, output_dir: Option<&str>) -> BackupError {
         let run = CommandRun {

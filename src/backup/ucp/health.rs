@@ -3,10 +3,10 @@
 use std::time::{Duration, Instant};
 
 use veritar_core::escaped_short;
+use veritar_io::process::Command;
 
 use crate::context::BackupContext;
 use crate::error::BackupError;
-use crate::run::Command;
 
 /// The vendor's playbook for backups waits as long (Mirantis/bootc-mke3).
 const MAX_WAIT: Duration = Duration::from_mins(2);

@@ -18,6 +18,8 @@ use std::path::PathBuf;
 use std::time::Duration;
 
 use veritar_core::{Secret, escaped_path, escaped_short};
+use veritar_history::cluster::ProductImage;
+use veritar_io::process::{Command, CommandFailure};
 
 use crate::client::logged_errors;
 use crate::context::BackupContext;
@@ -26,8 +28,7 @@ use crate::error::BackupError;
 use crate::naming::archive_name;
 use crate::product::{Inspection, PlannedStep, Product, ProductFormat, ProductReport};
 use crate::product_file;
-use crate::product_image::ProductImage;
-use crate::run::{Command, CommandFailure};
+use crate::product_image::choose_image;
 use encryption::EncryptedOutput;
 use output_dir::{OutputDir, OutputFile};
 
@@ -142,7 +143,7 @@ impl Ucp {
                 docker.describe()
             ))
         })?;
-        let image = ProductImage::Ucp.choose(image.as_deref(), container.as_ref(), &version, warnings)?;
+        let image = choose_image(ProductImage::Ucp, image.as_deref(), container.as_ref(), &version, warnings)?;
 
         let label = container.as_ref().and_then(|container| container.label("com.docker.ucp.InstanceID"));
         let id = id.as_deref().or(label);

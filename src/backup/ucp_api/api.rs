@@ -11,12 +11,12 @@
 
 use serde::Deserialize;
 use veritar_core::{Secret, escaped_short};
+use veritar_io::process::Redactor;
 use zeroize::Zeroizing;
 
 use super::next_step::next_step;
 use crate::error::BackupError;
 use crate::http::{Client, RequestFailure, Response};
-use crate::run::Redactor;
 
 const MAX_ID_BYTES: usize = 64;
 

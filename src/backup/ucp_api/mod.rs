@@ -27,13 +27,13 @@ use std::time::Duration;
 
 use rustls::pki_types::ServerName;
 use veritar_core::{Secret, escaped_path, escaped_short};
+use veritar_io::process::{REDACTED, Redactor};
 
 use crate::context::BackupContext;
 use crate::error::BackupError;
 use crate::http::{Client, STOP_CHECK_INTERVAL, Timeouts};
 use crate::product::{Inspection, PlannedStep, Product, ProductFormat, ProductReport};
 use crate::product_file;
-use crate::run::{REDACTED, Redactor};
 use api::{Api, BackupInfo, ErrorKind, LIST_PATH, START_PATH, backup_path};
 use job::{BackupJob, describe};
 use own_copy::OwnCopy;

@@ -1,12 +1,13 @@
 //! Defines the options of an audit, which the commands `audit` and `job` share.
 
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 use std::time::Duration;
 
 use clap::{Args as ClapArgs, ValueEnum, ValueHint};
 use jiff::{SignedDuration, Timestamp};
 use veritar_audit::{AuditOptions, PartKind, Partition, UserOptions};
 use veritar_core::code::Severity;
+use veritar_core::shell_quoted;
 use veritar_io::ArchivePath;
 use veritar_verify::VerifyOptions;
 
@@ -248,7 +249,7 @@ pub(crate) fn audit_options(args: &Audit, verifying: &VerifyOptions) -> Result<A
     options.series.not_clusters = args.not_cluster.iter().filter(|name| !name.is_empty()).cloned().collect();
     options.series.has_history = args.results.is_some();
     args.levels.apply_to(&mut options);
-    options.series.repeated = repeated_options(&args.reading, verifying);
+    options.series.repeated = repeated_options(&args.checks, &args.reading, verifying);
     options.fail_on_warning = args.checks.fail_on == Some(FailOn::Warning);
     for typed in &args.target_version {
         let Some(target) = parse_target_version(typed) else {
@@ -262,14 +263,23 @@ pub(crate) fn audit_options(args: &Audit, verifying: &VerifyOptions) -> Result<A
 }
 
 /// Returns the options that the restore steps need too.
-pub(crate) fn repeated_options(reading: &ReadArgs, verifying: &VerifyOptions) -> UserOptions {
+pub(crate) fn repeated_options(checks: &CheckArgs, reading: &ReadArgs, verifying: &VerifyOptions) -> UserOptions {
     let keys = &reading.keys;
     let unrepeatable = [
         keys.passphrase_command.as_ref().and(Some("--passphrase-command")),
         keys.passphrase_fd.and(Some("--passphrase-fd")),
     ];
     let codes = verifying.severities.settings().iter().map(|(code, _)| *code);
+    // `veritar restore` runs its steps in another directory.
+    let located =
+        |value: &Path| shell_quoted(&value.canonicalize().unwrap_or_else(|_| value.to_owned()).to_string_lossy());
+    let rule_set =
+        |name: &String| if Path::new(name).is_file() { located(Path::new(name)) } else { shell_quoted(name) };
+    let mut rules: Vec<String> = checks.rules.iter().map(|name| format!("--rules {}", rule_set(name))).collect();
+    rules.extend(checks.rules_path.iter().map(|path| format!("--rules-path {}", located(path))));
+    rules.extend(checks.skip_content.iter().map(|glob| format!("--skip-content {}", shell_quoted(glob))));
     UserOptions {
+        rules,
         secrets: typed_secret_options(keys),
         unrepeatable_secret: unrepeatable.into_iter().flatten().next(),
         limits: reading.effort.limit.clone(),

@@ -9,7 +9,7 @@ use jiff::Timestamp;
 use veritar_audit::{
     Audit, AuditTextOptions, PackedRecord, PackedRecords, Readiness, Rehearsals, Results, Role, Series, SkippedFile,
     add_receipts, add_times, audit_document, audit_with, dispensable_records, ended_and_deleted, ended_and_rejected,
-    summarize, without_rejected, write_audit, write_audit_with, write_audited_archives,
+    summarize, without_unrestorable, write_audit, write_audit_with, write_audited_archives,
 };
 use veritar_core::{KnownSecrets, escaped};
 use veritar_history::document::{ArchiveRecord, Finding, Overall, Unverified, reported_archives};
@@ -194,7 +194,7 @@ pub(crate) fn run(args: &AuditArgs) -> Result<Exit, CliError> {
 /// like backups, because either can show that the last backup of a series has failed.
 fn skip_rejected(found: &mut FoundArchives, named: &[ArchivePath]) -> Vec<SkippedFile> {
     let all = std::mem::take(&mut found.paths);
-    found.paths = without_rejected(all.clone(), named);
+    found.paths = without_unrestorable(all.clone(), named);
 
     let kept: BTreeSet<&ArchivePath> = found.paths.iter().collect();
     let rejected = all.into_iter().filter(|path| !kept.contains(path));

@@ -80,6 +80,9 @@ fn diagnose_utf_16(head: &[u8]) -> Option<Cause> {
         "; it was a tar, whose bytes above 127 and line ends cannot be restored exactly"
     } else if low_bytes.starts_with(b"-----BEGIN PGP") {
         "; `iconv --from-code=UTF-16 --to-code=UTF-8` restores the ASCII armor"
+    } else if characters.iter().all(|(low, high)| *high > 0 || !low.is_ascii_control() || low.is_ascii_whitespace()) {
+        "; if it is SQL, unpack it, and `iconv --from-code=UTF-16 --to-code=UTF-8 FILE > NEW_FILE` restores it, but check binary values \
+ and letters outside of ASCII"
     } else {
         ""
     };

@@ -176,6 +176,12 @@ impl PartsDecoder<'_, '_> {
         let mut start = 0_usize;
         for _ in 0..MAX_PARTS {
             let part_bytes = self.decode_part(format, &self.input.slice(start..usize::MAX), strict)?;
+            if start == 0
+                && let Some(tail) = self.stale_tail(part_bytes)
+            {
+                self.layer.undone.push(tail);
+                return Ok(());
+            }
             let Some(next) = self.skip_foreign_bytes(start.saturating_add(part_bytes)) else { return Ok(()) };
 
             if !self.context.effort.may_attempt(DECODER_SETUP_WORK) {
@@ -198,6 +204,14 @@ impl PartsDecoder<'_, '_> {
         }
         self.add_gap();
         Ok(())
+    }
+
+    /// Sets aside the input after `end`, if the first part is a complete backup whose checksum matches.
+    fn stale_tail(&self, end: usize) -> Option<Undone> {
+        let tail = Undone::stale_tail(self.depth, &self.input.bytes, end)?;
+        let [content] = &self.parts[..] else { return None };
+        let is_proved = self.layer.decoding != Decoding::Salvaged && content.is_proved(0..content.bytes.len());
+        (is_proved && (self.context.is_complete_backup)(&content.bytes, &self.context.limits)).then_some(tail)
     }
 
     /// Decodes the part that `input` starts with, and returns its length.

@@ -20,6 +20,7 @@ mod lz4;
 mod lzip;
 mod openpgp;
 mod restart;
+mod stale_sql;
 mod undo;
 mod xz;
 mod zstd;
@@ -91,6 +92,8 @@ pub struct SalvageContext<'a> {
     pub is_header: IsHeader<'a>,
     /// Recognises the start of an archive or of another backup.
     pub is_content: &'a dyn Fn(&[u8]) -> bool,
+    /// Whether bytes are a backup that passes its own checks up to its end.
+    pub is_complete_backup: &'a dyn Fn(&Bytes, &Limits) -> bool,
     /// Reads an archive up to its first damage.
     pub read_archive: &'a dyn Fn(&Bytes, &Limits) -> ArchiveFit,
 }

@@ -54,6 +54,8 @@ pub enum Alteration {
         /// The first line of the text, quoted and escaped.
         line: String,
     },
+    /// This many bytes follow a complete backup. They are probably the end of an older file that it has overwritten.
+    StaleTail(usize),
     /// This many zeros follow the data.
     ZerosAfter(usize),
     /// A carriage return was inserted before this many line feeds.
@@ -85,6 +87,27 @@ impl Undone {
         }
     }
 
+    /// Records the removal of everything after `end`. Returns `None` if that looks like a further part of the layer,
+    /// whose first bytes may be changed or zeroed.
+    pub fn stale_tail(depth: Depth, input: &[u8], end: usize) -> Option<Self> {
+        const MAGIC_BYTES: usize = 4;
+
+        let tail = input.get(end..).filter(|tail| tail.len() > MAGIC_BYTES)?;
+        let equal_bytes = tail.iter().zip(input).take(MAGIC_BYTES).filter(|(own, first)| own == first).count();
+        // A decoder may have skipped the zeros, and few frames end with so many.
+        let has_zeros = tail.starts_with(&[0; MAGIC_BYTES]) || input.get(..end)?.ends_with(&[0; MAGIC_BYTES]);
+        let is_further_part = equal_bytes >= 2 || has_zeros || sniff_start(tail).is_some();
+        if is_further_part || is_foreign_text(tail) || !text_before_layer(tail).is_empty() {
+            return None;
+        }
+        Some(Self::without_tail(depth, input, end))
+    }
+
+    fn without_tail(depth: Depth, input: &[u8], end: usize) -> Self {
+        let alteration = Alteration::StaleTail(input.len().saturating_sub(end));
+        Self { alteration, location: Location::at(depth, to_u64(end)), is_certain: false }
+    }
+
     fn at_start(depth: Depth, alteration: Alteration, is_certain: bool) -> Self {
         Self { alteration, location: Location::at(depth, 0), is_certain }
     }
@@ -104,6 +127,10 @@ impl Undone {
                 format!("the carriage returns before {count} line feeds were removed")
             }
             Alteration::ZerosAfter(bytes) => format!("{bytes} zeros after the data were removed"),
+            Alteration::StaleTail(bytes) => format!(
+                "{bytes} bytes after a complete backup were left out, because they seem to be the end of an older file; \
+                 if they are a second backup, cut them off with `tail -c {bytes}`, and salvage that"
+            ),
             Alteration::SwappedBytes => "each pair of bytes was swapped back".to_owned(),
         }
     }
@@ -115,6 +142,7 @@ impl Undone {
             Alteration::TextBefore { .. } | Alteration::TextAfter { .. } => &code::MANGLED_LOG,
             Alteration::CarriageReturns(_) => &code::MANGLED_NEWLINES,
             Alteration::ZerosAfter(_) => &code::MANGLED_ZEROS,
+            Alteration::StaleTail(_) => &code::COMPRESSED_TRAILING,
             Alteration::SwappedBytes => &code::MANGLED_SWAPPED,
         };
         Finding::new(code, self.location.clone(), format!("to read the archive, {}", self.description()))
@@ -141,7 +169,14 @@ impl SalvageContext<'_> {
     }
 
     fn try_undo(&mut self, mut input: Salvaged, depth: Depth, undone: &mut Vec<Undone>) -> io::Result<Salvaged> {
-        let is_recognised = sniff_start(&input.bytes).is_some() || (self.is_content)(&input.bytes);
+        let is_content = (self.is_content)(&input.bytes);
+        let is_dump = is_content && !(self.is_header)(&input.bytes);
+        if is_dump && let Some(end) = self.end_before_stale_sql(&input.bytes) {
+            undone.push(Undone::without_tail(depth, &input.bytes, end));
+            return Ok(input.slice(0..end));
+        }
+        let is_recognised =
+            sniff_start(&input.bytes).is_some() || (is_content && !(is_dump && has_warning_before_layer(&input.bytes)));
         if !is_recognised {
             if self.is_swapped(input.bytes.get(..HEAD_BYTES).unwrap_or(&input.bytes)) {
                 input = swap_bytes(&input)?;
@@ -338,4 +373,10 @@ fn starts_layer(text: &[u8], rest: &[u8]) -> bool {
         Some(Format::OpenPgp) => starts_encrypted_message(rest) || text.ends_with(b"\n") && !is_armored(rest),
         format => format.is_some(),
     }
+}
+
+/// The warning of a dump program makes a file look like a dump, even if compressed data follows.
+fn has_warning_before_layer(input: &[u8]) -> bool {
+    let text = text_before_layer(input.get(..HEAD_BYTES).unwrap_or(input));
+    text.ends_with(b"\n") && !text.contains(&b';')
 }

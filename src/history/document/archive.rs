@@ -128,6 +128,11 @@ pub struct ArchiveRecord {
 }
 
 impl ArchiveRecord {
+    /// Whether the archive has a finding with this code.
+    pub fn has_finding(&self, code: &Code) -> bool {
+        self.findings.iter().any(|finding| finding.code == code.id)
+    }
+
     /// Returns the errors and warnings, the most serious first.
     pub fn problems(&self) -> impl Iterator<Item = &Finding> {
         let mut problems: Vec<&Finding> =

@@ -98,6 +98,7 @@ fn databases_by_rules(record: &ArchiveRecord) -> Vec<Database> {
             version,
             is_packed: false,
             lacks_definitions: false,
+            content_scope: None,
             is_empty: false,
             replica: None,
         };

@@ -28,7 +28,7 @@ use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
 use veritar_core::decode_text;
 
-pub use crate::database::{Database, DatabaseKind, Replica, is_generic_rule_set};
+pub use crate::database::{Database, DatabaseKind, DumpScope, Replica, is_generic_rule_set};
 pub use crate::text_or_bytes::TextOrBytes;
 pub use archive::{
     Accounts, ArchiveRecord, Compared, ContentChecks, Coverage, Finding, Inventory, LastRehearsal, Layer,

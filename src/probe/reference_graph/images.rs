@@ -317,7 +317,7 @@ impl ReferenceGraph {
 }
 
 impl BrokenReference {
-    fn for_image(path: Vec<u8>, code: &'static Code, message: String) -> Self {
+    pub(super) fn for_image(path: Vec<u8>, code: &'static Code, message: String) -> Self {
         let problem = ReferenceProblem::Image(code, message);
         let (role, name) = ("".into(), String::new());
         Self { path, role, name, problem, severity: None, count: 1, is_role_confirmed: true, further: 0 }

@@ -15,12 +15,13 @@ mod first_problems;
 mod images;
 mod search;
 mod texts;
+mod usage;
 
 use std::borrow::Cow;
 use std::collections::{BTreeSet, HashMap};
 
 use veritar_core::code::{self, Code, Severity};
-use veritar_core::{HashIndex, Limits, escaped, to_u64, to_usize};
+use veritar_core::{FindingKind, HashIndex, Limits, escaped, to_u64, to_usize};
 
 use crate::evidence::{Definition, Need, Reference};
 use crate::registry;
@@ -70,6 +71,7 @@ pub struct ReferenceGraph {
     /// The path that [`Self::store_path`] has stored last, and its ID.
     last_path: (Vec<u8>, TextId),
     images: Images,
+    usage: usage::Usage,
 }
 
 /// Determines whether the text of a name is stored. It is only needed if a message may show the name.
@@ -342,6 +344,7 @@ impl ReferenceGraph {
             }
         }
 
+        self.lower_unused();
         // No more names are looked up, so the memory of the index can be released before the search.
         self.name_ids = HashIndex::default();
         let image_problems = self.find_image_problems();
@@ -349,7 +352,7 @@ impl ReferenceGraph {
         let limit = self.limit;
         let search_result =
             if self.is_limit_reached { None } else { ReferenceSearch::new(&mut self, max_problems).find_problems() };
-        let Some(SearchResult { problems, needed_names }) = search_result else {
+        let Some(SearchResult { problems, needed_names, is_mostly_broken }) = search_result else {
             let message = format!(
                 "references not checked because there are more than {limit} names and references; raise --limit \
                  references=N"
@@ -360,6 +363,13 @@ impl ReferenceGraph {
 
         let mut broken: Vec<BrokenReference> =
             problems.iter().filter_map(|problem| self.broken_reference(problem)).collect();
+        let is_flaw = |reference: &BrokenReference| {
+            FindingKind::of(&code::REFERENCE_MISSING, Severity::Error, Some(&reference.path)) == FindingKind::Flawed
+        };
+        if is_mostly_broken && broken.iter().any(is_flaw) {
+            let code = &code::REFERENCE_MOSTLY_BROKEN;
+            broken.push(BrokenReference::for_image(Vec::new(), code, code.title.to_owned()));
+        }
         broken.extend(self.report_duplicates(max_problems));
         broken.extend(self.report_images(image_problems, |name| needed_names.contains(name), max_problems));
         Ok(broken)

@@ -69,6 +69,8 @@ pub(super) struct SearchResult<'g> {
     /// The first problems of each kind.
     pub(super) problems: FirstProblems<'g>,
     pub(super) needed_names: NeededNames,
+    /// Whether more than half of the essential roots with one role are broken or incomplete.
+    pub(super) is_mostly_broken: bool,
 }
 
 /// The names that a needed reference leads to.
@@ -95,6 +97,8 @@ pub(super) struct ReferenceSearch<'g> {
     /// The number of the current scope, counted from 1.
     scope_number: u32,
     steps_left: u64,
+    /// The roots that are broken, or that lead to something incomplete.
+    broken_roots: Vec<EdgeId>,
     problems: FirstProblems<'g>,
 }
 
@@ -117,6 +121,7 @@ impl<'g> ReferenceSearch<'g> {
             needed: vec![Demand::Unneeded; graph.edges.len()],
             followed_by: vec![0; graph.names.len()],
             scope_number: 0,
+            broken_roots: Vec::new(),
             steps_left: graph.limit.saturating_mul(STEPS_PER_REFERENCE),
             problems: FirstProblems::new(graph, max_problems),
             graph,
@@ -143,7 +148,25 @@ impl<'g> ReferenceSearch<'g> {
             }
         }
         self.add_problems(broken);
-        Some(SearchResult { problems: self.problems, needed_names: NeededNames { followed_by: self.followed_by } })
+        let is_mostly_broken = self.is_mostly_broken(roots);
+        Some(SearchResult {
+            problems: self.problems,
+            needed_names: NeededNames { followed_by: self.followed_by },
+            is_mostly_broken,
+        })
+    }
+
+    fn is_mostly_broken(&self, roots: &[Edge]) -> bool {
+        let mut broken_by_kind = HashMap::<u32, usize>::new();
+        for (edge, kind) in self.broken_roots.iter().filter_map(|root| self.graph.edge(*root)) {
+            if kind.severity.is_none_or(|severity| severity == Severity::Error) {
+                let count = broken_by_kind.entry(edge.kind).or_default();
+                *count = count.saturating_add(1);
+            }
+        }
+        broken_by_kind
+            .iter()
+            .any(|(kind, broken)| broken.saturating_mul(2) > roots.iter().filter(|root| root.kind == *kind).count())
     }
 
     /// Returns the references that have `name` as their parent.
@@ -179,9 +202,13 @@ impl<'g> ReferenceSearch<'g> {
             return Some(());
         }
         self.add_problems(unlinked);
+        let unavailable: HashSet<EdgeId> = broken.iter().copied().collect();
         let incomplete = self.find_incomplete(needed, broken);
         for root in roots {
             let (Edge { target, .. }, EdgeKind { must_be_complete, severity, .. }) = self.graph.edge(root)?;
+            if unavailable.contains(&root) || incomplete.contains(target) {
+                self.broken_roots.push(root);
+            }
             if *must_be_complete && (incomplete.contains(target) || self.is_damaged(*target)) {
                 let problem = Problem::Incomplete;
                 self.problems.add(&BrokenEdge { edge: root, severity: *severity, problem }, 1);

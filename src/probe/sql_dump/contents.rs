@@ -46,6 +46,8 @@ pub(super) struct DumpContents {
     has_statement: bool,
     /// Whether a MySQL dump has the comment that introduces the rows of a table, even if no rows follow.
     has_data_part: bool,
+    /// Whether the database `mysql` is one of those in the dump.
+    has_mysql_accounts: bool,
     /// Whether the dump has more than the statements that `sqlite3` writes for an empty database.
     has_content: bool,
     /// The key of a `\restrict` command that has not been lifted yet. A complete dump ends with the matching
@@ -91,6 +93,7 @@ impl DumpContents {
             ended_at: None,
             has_statement: false,
             has_data_part: false,
+            has_mysql_accounts: false,
             has_content: false,
             restriction: None,
             is_in_routine: false,
@@ -364,6 +367,8 @@ impl DumpContents {
             self.add_postgres_comment(text, offset);
         } else if let Some([b'2', b'.', ..] | [b'3', b'.', b'0'..=b'4', ..]) = text.strip_prefix(b"version ") {
             self.may_keep_collation |= self.program == SqlProgram::PhpMyAdmin;
+        } else if text.starts_with(b"Current Database: `mysql`") {
+            self.has_mysql_accounts = true;
         } else if text.starts_with(b"Dumping data for table") {
             self.has_data_part = true;
         } else if text.starts_with(b"failed on view") {
@@ -561,6 +566,7 @@ impl DumpContents {
                 result.add_fact(name, value);
             }
         }
+        result.has_mysql_accounts = self.has_mysql_accounts;
         result.add_fact("tables", self.restored.tables.to_string());
         if let Some(rows) = self.rows {
             result.add_fact("rows", rows.to_string());

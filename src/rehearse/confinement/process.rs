@@ -11,8 +11,8 @@ use std::process::{Child, ChildStdin, Command, Stdio};
 use std::time::Duration;
 
 use rustix::process::{Pid, Signal, geteuid, kill_process_group};
-use veritar_backup::isolated;
 use veritar_io::platform;
+use veritar_io::process::isolated;
 
 use super::output::Tail;
 use super::watch::{POLL_INTERVAL, Watch};

@@ -74,6 +74,8 @@ fn input_of(command: &Command) -> Option<&str> {
         | Command::RestoreEtcd { snapshot: path, .. }
         | Command::RestoreRedis { snapshot: path, .. } => Some(path),
         Command::Extract(_)
+        | Command::Shell(_)
+        | Command::OnlyIf(_)
         | Command::EndUnlessPresent(_)
         | Command::CreateDirectory(_)
         | Command::CopyDirectory { .. }
@@ -114,6 +116,7 @@ impl Restorer<'_, '_> {
 
     fn run(&mut self, command: &Command, place: &Place, work: &mut Workplace<'_>) -> Result<(), Failure> {
         match command {
+            Command::Shell(_) | Command::OnlyIf(_) => Err(not_possible("a step has commands for a cluster")),
             Command::EndUnlessPresent(_) => Ok(()),
             Command::CreateDirectory(path) => std::fs::create_dir(work.root.join(path)).map_err(input_output),
             Command::Extract(Extraction { source: ExtractionSource::Backups(names), target, reading }) => {

@@ -218,7 +218,7 @@ impl<'o> MysqlPlan<'o> {
         edits.sort_by_key(|(position, _)| position.start);
 
         let mut epilogue = b"\n".to_vec();
-        if self.outline.databases.contains(&b"mysql"[..]) {
+        if self.databases().contains(&b"mysql"[..]) {
             epilogue.extend(filled("{}\nFLUSH PRIVILEGES{}\n", &[&self.outline.delimiter, &self.outline.delimiter]));
         }
         Script { edits, epilogue, ..script }

@@ -60,6 +60,10 @@ DO $$ DECLARE found name; BEGIN
 END $$;
 ";
 
+/// Calls `timescaledb_pre_restore` or `timescaledb_post_restore`, between which TimescaleDB's manual loads a dump.
+const CALL_TIMESCALE: &str = " DO $$ BEGIN EXECUTE (SELECT pg_catalog.format('SELECT %s.timescaledb_{}_restore()', \
+    extnamespace::pg_catalog.regnamespace) FROM pg_catalog.pg_extension WHERE extname = 'timescaledb'); END $$;";
+
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub(crate) enum Purpose {
     Restore,
@@ -134,6 +138,10 @@ impl<'o> PostgresPlan<'o> {
         if self.missing_roles().any(|role| self.outline.acting_roles.contains(role)) {
             epilogue.extend(filled(END_TEMPORARY_PRIVILEGES, &[TEMPORARILY.as_bytes()]));
         }
+        for (name, _) in self.outline.databases.iter().filter(|(_, database)| database.has_timescale) {
+            let connection = connect(self.target_of(name.as_deref()));
+            epilogue.extend(filled("{}{}\n", &[&connection, &filled(CALL_TIMESCALE, &[b"post"])]));
+        }
         let adjustments = self.outline.adjustments.iter();
         let edits = adjustments.filter_map(|(position, adjustment)| Some((position.clone(), self.edit(adjustment)?)));
         Script { edits: edits.collect(), epilogue, ..script }
@@ -189,7 +197,11 @@ impl<'o> PostgresPlan<'o> {
                 self.outline.created_databases.iter().flat_map(|(name, database)| self.choose_options(name, database)),
             );
         };
-        let unknown = CreatedDatabase::default();
+        // Since version 15, only the owner of a database may create tables in its schema `public`.
+        let owner = self.outline.table_owners.iter().max_by_key(|(_, tables)| **tables).map(|(role, _)| role.clone());
+        // The name of a role may be in another encoding than the dump.
+        let owner = owner.filter(|role| !role.starts_with(b"pg_") && (role.is_ascii() || self.encoding() == "UTF8"));
+        let unknown = CreatedDatabase { owner, ..CreatedDatabase::default() };
         let database = self.outline.created_databases.values().next().unwrap_or(&unknown);
         sql.extend(filled(
             "{}{}\n{}\n",
@@ -243,6 +255,9 @@ impl<'o> PostgresPlan<'o> {
                 before: filled(IF_TABLESPACE, &[&quoted_text(name)]),
                 after: ELSE_DEFAULT_TABLESPACE.into(),
             },
+            (Adjustment::CreatesTimescale, _) => {
+                Edit::Wrap { before: Vec::new(), after: filled(CALL_TIMESCALE, &[b"pre"]) }
+            }
             (Adjustment::NamesGrantor, _) => Edit::RetryWithoutGrantor,
             (Adjustment::DefinesRole { name, is_administrator }, _) => self.define_role(name, *is_administrator),
             (Adjustment::CreatesForeignTable(name), _) => Edit::Wrap { before: Vec::new(), after: protection(name) },

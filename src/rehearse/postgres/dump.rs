@@ -8,8 +8,8 @@ use std::process::{Command, Stdio};
 
 use tempfile::TempDir;
 use veritar_archive::HEAD_BYTES;
-use veritar_backup::isolated;
 use veritar_core::code;
+use veritar_io::process::isolated;
 use veritar_probe::{DumpOutline, DumpVersions, OutlineReader};
 
 use super::installation::Installation;

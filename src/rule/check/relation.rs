@@ -35,7 +35,8 @@ impl Checker<'_> {
                 let [from, to] = ["from", "to"].map(|key| self.required_entries(kind, table, key));
                 let unconfirmed = table.string("unconfirmed").and_then(|word| self.severity(&word));
                 let other_format = table.string("other-format").and_then(|word| self.severity(&word));
-                Relation::Reference { from, to, unconfirmed, other_format }
+                let used_by = self.named_entry(kind, table, "used-by");
+                Relation::Reference { from, to, used_by, unconfirmed, other_format }
             }
             "together" => {
                 table.require("of");

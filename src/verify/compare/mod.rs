@@ -54,6 +54,8 @@ pub struct Record {
     backup_time: Option<i64>,
     /// Whether the record is the receipt of an archive that `veritar backup command` has verified and published.
     is_of_published_output: bool,
+    /// Whether this is the report of a backup that failed before its archive was complete.
+    is_of_unfinished_run: bool,
 }
 
 #[derive(Clone)]
@@ -161,6 +163,7 @@ impl Record {
             is_sha256_assumed: false,
             backup_time: None,
             is_of_published_output: false,
+            is_of_unfinished_run: false,
         }
     }
 
@@ -244,7 +247,7 @@ impl Record {
         signatures: &[SignatureResult],
     ) -> (Comparison, Vec<Finding>) {
         let with = &self.origin;
-        let RecordResult { agrees, meaning, findings } = match &self.content {
+        let RecordResult { agrees, meaning, mut findings } = match &self.content {
             RecordContent::Digests(recorded) => self.compare_digests(recorded, digests, bytes),
             RecordContent::OtherChecksums(recorded) => self.compare_checksums(recorded, checksums),
             RecordContent::Signatures(_) => self.summarise_signatures(signatures),
@@ -258,6 +261,11 @@ impl Record {
             }
             RecordContent::Unreadable(reason) => self.unusable(reason),
         };
+
+        if self.is_of_unfinished_run {
+            findings
+                .push(file_finding(&code::SOURCE_UNFINISHED, format!("{with} says that the backup did not finish")));
+        }
 
         // The time in a receipt is only used if its digest matches. An equal size is too weak, because tar pads
         // archives to whole blocks.

@@ -3,7 +3,8 @@
 use serde_json::Value;
 use serde_json::error::Category;
 use veritar_core::from_hex;
-use veritar_history::document::{Receipt, TOOL_NAME, parse_json};
+use veritar_history::document::{Overall, Receipt, TOOL_NAME, parse_json};
+use veritar_history::name_before_rejection;
 
 use super::{Record, RecordContent, RecordedDigest};
 
@@ -15,7 +16,11 @@ pub(super) fn parse(origin: &str, json: &[u8]) -> Record {
             let backup_time = if created > 0 { Some(created) } else { None };
             // The backup of any other product must match the rules of that product.
             let is_of_published_output = receipt.product == "command" && receipt.has_passed();
-            Record { backup_time, is_of_published_output, ..Record::new(origin, digests(&receipt)) }
+            let is_of_unfinished_run = origin.strip_suffix(".json").and_then(name_before_rejection).is_some()
+                && receipt.verdict == Overall::Error;
+            let content =
+                if is_of_unfinished_run { RecordContent::None("the backup did not finish") } else { digests(&receipt) };
+            Record { backup_time, is_of_published_output, is_of_unfinished_run, ..Record::new(origin, content) }
         }
         Err(error) if error.classify() == Category::Data && is_other_document(json) => {
             Record::new(origin, RecordContent::None("it is not a veritar receipt"))

@@ -3,7 +3,7 @@
 use veritar_archive::SingleFile;
 use veritar_core::{Finding, MAX_PATH_BYTES, code, normalized};
 use veritar_envelope::Format;
-use veritar_history::document::{Database, DatabaseKind, Replica, is_generic_rule_set};
+use veritar_history::document::{Database, DatabaseKind, DumpScope, Replica, is_generic_rule_set};
 use veritar_probe::{EMPTY_FACT, ProbeResult, means_no_data};
 use veritar_rule::AppliedRuleSet;
 
@@ -19,6 +19,13 @@ pub(super) fn from_probe(file: SingleFile, result: &ProbeResult) -> Option<Datab
         SingleFile::EtcdSnapshot if fact("writer")? != "etcd" => return None,
         file => DatabaseKind::of_file(file)?,
     };
+    let content_scope = match kind {
+        DatabaseKind::PostgresServer if fact("tables").as_deref() == Some("0") => Some(DumpScope::Accounts),
+        DatabaseKind::Mysql if result.has_mysql_accounts && fact("database").as_deref() != Some("mysql") => {
+            Some(DumpScope::Server)
+        }
+        _ => None,
+    };
     let revision = fact("revision").and_then(|number| number.parse().ok());
     Some(Database {
         member: String::new(),
@@ -26,6 +33,7 @@ pub(super) fn from_probe(file: SingleFile, result: &ProbeResult) -> Option<Datab
         name: fact("database"),
         version: fact("server-version"),
         is_packed: false,
+        content_scope,
         is_empty: fact(EMPTY_FACT).is_some(),
         lacks_definitions: result.lacks_definitions && !result.sql.is_some_and(|sql| sql.creates_tables),
         replica: fact("membership")
@@ -54,6 +62,7 @@ fn directory_dump(set: &AppliedRuleSet) -> Option<Database> {
         is_packed: false,
         is_empty: false,
         lacks_definitions: false,
+        content_scope: None,
         replica: None,
     })
 }

@@ -62,6 +62,7 @@ fn possible_records(archive: &ArchivePath, lists: Option<&FolderChecksums>) -> V
     for (suffix, kind) in SUFFIXES {
         candidates.push((archive.with_suffix(suffix), kind));
     }
+    candidates.push((failure_report(archive), RecordKind::Receipt));
     candidates.push((archive.with_file_name(DIRECTORY_CHECKSUMS), RecordKind::Checksums(ChecksumScope::Directory)));
     if let Some(lists) = lists {
         for (name, scope) in lists.unusual_names(archive) {
@@ -141,9 +142,16 @@ pub(crate) fn sidecar_records(archive: &ArchivePath, certificates: &[Vec<u8>], l
     read_files(archive, certificates, Some(lists), |_| true)
 }
 
+/// Returns the path of the report that a rejected archive has in place of a receipt.
+fn failure_report(archive: &ArchivePath) -> Option<ArchivePath> {
+    veritar_history::name_before_rejection(archive.file_name()?)?;
+    archive.with_suffix(".json")
+}
+
 /// Returns the receipt of `archive`, if it has one that can be read.
 pub fn sidecar_receipt(archive: &ArchivePath) -> Option<Receipt> {
-    let path = archive.with_suffix(RECEIPT_SUFFIX).filter(|path| !path.is_missing())?;
+    let path =
+        failure_report(archive).or_else(|| archive.with_suffix(RECEIPT_SUFFIX)).filter(|path| !path.is_missing())?;
     let (_, json) = path.read_if_exists(RECORD_BYTES).ok()??;
     Receipt::parse(&json).ok()
 }

@@ -7,18 +7,15 @@ use veritar_core::code::{self, Code, Severity};
 use veritar_core::{Finding, SecretProvider, to_u64};
 use veritar_envelope::{Format, Integrity};
 use veritar_io::{CHUNK_BYTES, ChecksumHasher};
-use veritar_rule::{ARCHIVE_ONLY, RuleSelection, find_built_in};
 
 use super::survey::TRAILING_DATA;
 use crate::archive::Archive;
 use crate::compare::{Record, other_algorithms};
 use crate::digest::DigestHasher;
 use crate::error::Error;
-use crate::options::{ReadOptions, VerifyOptions};
+use crate::options::ReadOptions;
 use crate::reader::walk;
-use crate::result::Verification;
 use crate::settle::ReadOutcome;
-use crate::verification::verify_without_advice;
 
 /// These warnings report bytes that belong to no member and no header. They may have overwritten members, or be the
 /// remains of members.
@@ -128,21 +125,4 @@ impl DigestMatch {
             None => Self::NotRecorded,
         }
     }
-}
-
-/// Verifies a file like `verify --allow-unknown`, and keeps only the errors.
-///
-/// # Errors
-/// Fails if the file or a secret cannot be read.
-pub fn errors_in_file(
-    file: Archive,
-    read: &ReadOptions,
-    secrets: &mut dyn SecretProvider,
-) -> Result<Verification, Error> {
-    let mut options = VerifyOptions { selection: RuleSelection::AutoOrLast, ..VerifyOptions::default() };
-    options.rules.extend(find_built_in(ARCHIVE_ONLY).cloned());
-    options.read = ReadOptions { hashes: options.read.hashes, ..read.clone() };
-    let mut outcome = verify_without_advice(file, &options, secrets)?;
-    outcome.findings.retain(|finding| finding.severity == Severity::Error);
-    Ok(outcome)
 }

@@ -43,8 +43,8 @@ use crate::parity::ParityAssessment;
 use crate::split::{SplitArchive, put_missing_parts_first};
 use check::ArchiveCheck;
 
+pub use crate::salvaging::errors_in_file;
 pub use assessment::{AssessedMember, Certainty, SalvageAssessment, assess_members};
-pub use check::errors_in_file;
 pub use expected::ExpectedMembers;
 pub use flipped_bit::BitEvidence;
 pub use new_tar::{Recovered, RecoveredMember, write_salvaged_tar};

@@ -234,7 +234,10 @@ fn foreign_tail(check: &ArchiveCheck, file: &[u8]) -> Option<(usize, Undone)> {
             let location = Location::at(depth, to_u64(end));
             return Some((end, Undone { alteration: Alteration::ZerosAfter(tail.len()), location, is_certain: true }));
         }
-        is_foreign_text(tail).then(|| (end, Undone::text_after(depth, end, tail)))
+        if is_foreign_text(tail) {
+            return Some((end, Undone::text_after(depth, end, tail)));
+        }
+        if check.is_verified() { Some((end, Undone::stale_tail(depth, file, end)?)) } else { None }
     })
 }
 

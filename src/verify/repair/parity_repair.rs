@@ -5,6 +5,7 @@
 //! A later modification time is only a weak sign, which makes the repair probable unless a recorded digest proves it.
 
 use bytes::Bytes;
+use veritar_archive::{SQL_HEAD_BYTES, SingleFile};
 use veritar_core::SecretProvider;
 use veritar_io::whole_content;
 
@@ -14,6 +15,7 @@ use super::{Attempt, Certainty, NewFile, RepairChange, RepairJob, Repaired};
 use crate::compare::Record;
 use crate::options::ReadOptions;
 use crate::parity::{Parity, ParityAssessment, ParityError};
+use crate::salvaging::is_complete_backup;
 
 /// A repair with PAR2 files. `verify` also runs it as a trial, so that it never recommends a repair that `repair`
 /// would refuse.
@@ -38,6 +40,12 @@ pub(crate) enum ParityResult {
 }
 
 impl ParityRepair<'_> {
+    /// A dump has no checksum, so nothing in it tells a changed value from that of another night.
+    fn is_valid_dump(&self) -> bool {
+        let head = self.damaged.get(..SQL_HEAD_BYTES).unwrap_or(self.damaged);
+        SingleFile::from_head(head).is_some() && is_complete_backup(self.damaged, &self.options.limits)
+    }
+
     /// Writes the file that the PAR2 files describe to `out`, and decides whether it is the original archive.
     pub(crate) fn run(
         &self,
@@ -67,6 +75,11 @@ impl ParityRepair<'_> {
         // `Doubtful`, and `Doubtful` becomes `Original`. A match is no proof, because the recorded digest may come from
         // the same earlier backup as the PAR2 files.
         Ok(match (check.compare(secrets), digest) {
+            (Version::Same, DigestMatch::NotRecorded) | (Version::Unknown(_), DigestMatch::Same)
+                if self.is_valid_dump() =>
+            {
+                ParityResult::Doubtful(assessment, "it is a valid dump too, with other content".to_owned())
+            }
             (Version::Same, _) | (Version::Unknown(_), DigestMatch::Same) => ParityResult::Original(assessment),
             (Version::Unknown(reason), _) | (Version::Other(reason), DigestMatch::Same) => {
                 ParityResult::Doubtful(assessment, reason)

@@ -8,7 +8,7 @@ use veritar_envelope::{Format, LayerReport, SalvagedArchive, message_key, sniff,
 use veritar_io::MemorySource;
 
 use super::assessment::{SalvageAssessment, assess_members};
-use super::check::{ArchiveCheck, errors_in_file};
+use super::check::ArchiveCheck;
 use super::layers::{self, NewLayer};
 use super::{
     Certainty, NewArchive, NewFile, Recovered, RepairChange, RepairError, RepairJob, Repaired, write_salvaged_tar,
@@ -16,7 +16,7 @@ use super::{
 use crate::archive::Archive;
 use crate::options::ReadOptions;
 use crate::reader::ArchiveReader;
-use crate::salvaging::salvage_context;
+use crate::salvaging::{errors_in_file, salvage_context};
 
 /// The number of bytes at the start of a file that are enough to detect its format.
 const HEAD_BYTES: usize = 4096;

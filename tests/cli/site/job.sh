@@ -21,7 +21,7 @@ strip -o image/veritar "$(command -v veritar)"
 ldd image/veritar | grep -o '/[^ ]*' | xargs cp --parents --dereference -t image
 tar -c --mode a+rx -C image . | on m1 docker import --change 'ENTRYPOINT ["/veritar"]' - $image > log
 on m1 sh -c "docker push $image && docker image rm $image" > log
-cp "$CORPUS/kept/swarm-20.10.24.tgz" backups
+on m1 veritar backup swarm --to backups --unencrypted --live &> log
 job() { veritar job swarm "$@" --results "$SITE/results" --image $image --workers 2 > job.sh; on m1 timeout 300 bash job.sh; }
 
 exits_with 0 job "$SITE/backups" --user 0

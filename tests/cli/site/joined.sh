@@ -79,7 +79,7 @@ cp backups/*.gpg no-receipts
 boot other 9
 for directory in backups no-receipts; do
     exits_with 0 veritar audit $directory --passphrase-file pw
-    grep -q 'Interlock from the Swarm backup' log
+    grep -q 'saved settings of Interlock' log
     exits_with 1 restore other $directory
     grep -q 10.99.0.2 log
     test ! -e other/docker/swarm/raft
@@ -99,9 +99,7 @@ check_swarm second added
 container() { on second docker container ls --quiet --filter "name=$1" | grep .; }
 eventually container shop
 shop=$(container shop) controller=$(container ucp-controller)
-rm interlock.toml
-exits_with 0 restore second backups --parts ucp
-test "$(cat interlock.toml)" = "$(cat custom.toml)"
+restore_with_interlock second backups --parts ucp
 new_controller=$(container ucp-controller)
 test "$new_controller" != "$controller"
 test "$(workload second)" = "$old_workload"

@@ -39,3 +39,15 @@ fn msr_3_on_swarm_is_backed_up_and_restored() {
 fn a_job_pulls_a_private_image_and_ends_after_each_mishap() {
     run_site("job.sh");
 }
+
+#[test]
+#[ignore = "nightly: runs three engines"]
+fn a_node_joins_a_restored_swarm_whose_authority_is_gone() {
+    run_site("authority.sh");
+}
+
+#[test]
+#[ignore = "nightly: runs an engine and a registry"]
+fn three_images_of_four_come_back_from_a_rejected_backup() {
+    run_site("broken_image.sh");
+}

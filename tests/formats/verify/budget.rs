@@ -255,6 +255,7 @@ fn salvage_work(file: &[u8]) -> u64 {
         secrets: &mut secrets(),
         is_header: &RawHeader::is_header,
         is_content: &RawHeader::is_header,
+        is_complete_backup: &|_, _| false,
         read_archive: &|_, _| ArchiveFit { is_intact: false, members: 0 },
     };
     open_salvaged(Salvaged::from_file(file.to_vec().into(), Proof::default(), &limits), &mut context).unwrap();

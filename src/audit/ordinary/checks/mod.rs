@@ -92,12 +92,13 @@ pub(super) fn check_series(
     let verdict =
         if evidence.is_some() || group.is_unread { by_findings } else { by_findings.max(Readiness::Undecided) };
 
+    let is_of_cluster = matches!(sign, Some(ClusterSign::Proof(_)));
     Some(Series {
         name: group.name.clone(),
         label: group.label.clone(),
         verdict,
-        // The steps for ordinary files would not restore a cluster.
-        to_restore: if matches!(sign, Some(ClusterSign::Proof(_))) { Vec::new() } else { to_restore },
+        is_of_cluster,
+        to_restore: if is_of_cluster { Vec::new() } else { to_restore },
         interval_days: schedule.as_ref().and_then(Schedule::interval_days),
         max_age: checks.max_age(),
         findings: checks.findings,

@@ -60,8 +60,8 @@ pub(super) enum Body {
 }
 
 impl Body {
-    pub(super) fn new(key: Option<&StoreKey>) -> io::Result<Self> {
-        let spool = SpooledTempFile::new(MAX_HELD_BYTES);
+    pub(super) fn new(key: Option<&StoreKey>, storage: &ResultStorage) -> io::Result<Self> {
+        let spool = storage.spool(MAX_HELD_BYTES);
         Ok(match key {
             Some(key) => Self::Encrypted(Box::new(key.encrypt(spool)?)),
             None => Self::Plain(spool),

@@ -79,12 +79,16 @@ impl OverviewSettings {
 }
 
 impl Catalog {
-    /// Opens the catalog of the results at `place`. Returns `None` if the options always require reading the archives.
+    /// Opens the catalog of the results at `place`. Returns `None` if the options always require reading the archives,
+    /// or if the results are read-only and have no catalog.
     ///
     /// # Errors
     /// The location cannot be used, or other users could forge results in it.
     pub fn open(place: &ArchivePath, options: &ReadOptions) -> Result<Option<Arc<Self>>, AuditError> {
         let results = ResultStorage::open(place)?;
+        if results.lacks(DIRECTORY) && results.try_writing().is_err() {
+            return Ok(None);
+        }
         let opened = Self::within(&results, options, Arc::default())
             .map(|catalog| catalog.map(|catalog| Arc::new(Self { verdicts: Some(results), ..catalog })));
         opened.map_err(|error| AuditError::Usage(format!("failed to open the stored results in {place}: {error}")))
@@ -276,7 +280,7 @@ impl CatalogEntry {
     /// Starts a file. Returns `None` unless the archive has been opened, because only then is its protection known.
     fn create(&self, suffix: &'static str, settings: &str) -> Option<PendingFile> {
         let key = self.0.protection.get()?.as_ref().map(|(_, key)| &**key);
-        let body = self.0.catalog.error.check(Body::new(key))?;
+        let body = self.0.catalog.error.check(Body::new(key, &self.0.catalog.storage))?;
         Some(PendingFile { entry: self.clone(), suffix, settings: settings.to_owned(), body })
     }
 }

@@ -28,7 +28,7 @@ const MAX_NAME: usize = 32;
 const EXAMPLES: &str = "\
 Examples:
   # Run an audit on the nodes of a Docker Swarm
-  veritar job swarm /mnt/backups --results /mnt/results > audit.sh
+  veritar job swarm /mnt/backups --results /mnt/results --user 0 > audit.sh
   bash audit.sh
   # Run an audit in a Kubernetes cluster
   veritar job kubernetes /mnt/backups --results /mnt/results > audit.yaml
@@ -37,7 +37,7 @@ Examples:
 const SWARM_EXAMPLES: &str = "\
 Examples:
   # Run an audit on the nodes of a Docker Swarm
-  veritar job swarm /mnt/backups --results /mnt/results > audit.sh
+  veritar job swarm /mnt/backups --results /mnt/results --user 0 > audit.sh
   bash audit.sh
   # Use eight containers
   veritar job swarm /mnt/backups --results /mnt/results --workers 8 > audit.sh";
@@ -132,7 +132,8 @@ struct JobArgs {
     cpus: Option<u16>,
     /// User ID in the containers
     ///
-    /// This user must be able to read the archives and to write the results.
+    /// This user must be able to read the archives and to write the results. For archives that `veritar backup` wrote
+    /// as root, give 0.
     #[arg(long, value_name = "UID", default_value_t = 65532, help_heading = "Job", hide_short_help = true)]
     user: u32,
     #[command(flatten)]

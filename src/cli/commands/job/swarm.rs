@@ -76,6 +76,8 @@ fn service(
     lines.push("--with-registry-auth".to_owned());
     lines.extend_from_slice(options);
     lines.push(format!("--user={user} --read-only --cap-drop=ALL --limit-memory={memory}"));
+    // An earlier run as another user may own the results.
+    lines.extend((*user == 0).then(|| "--cap-add=DAC_OVERRIDE".to_owned()));
     lines.extend(cpus.map(|cpus| format!("--limit-cpu={cpus}")));
     lines.extend(definition.directories.iter().map(|(directory, is_written)| {
         let readonly = if *is_written { "" } else { ",readonly" };

@@ -150,7 +150,7 @@ pub(crate) fn run(args: &RehearseArgs) -> Result<Exit, CliError> {
         is_disposable: args.disposable_container,
         read: batch.options.read.clone(),
         checked_content: batch.options.judged_content.clone(),
-        repeated: repeated_options(&args.reading, &batch.options),
+        repeated: repeated_options(&args.checks, &args.reading, &batch.options),
         dump_verification: accepting_unknown_products(&VerifyOptions::default()),
         max_duration: args.max_duration,
         stop: Arc::clone(&signals.stop),

@@ -19,10 +19,11 @@ use std::path::PathBuf;
 use clap::{Args as ClapArgs, ValueHint};
 use jiff::{SignedDuration, Timestamp};
 use veritar_audit::{
-    Audit, AuditOptions, AuditTextOptions, AuditedArchive as _, BackupSet, ClusterRestore, PartKind, Readiness,
-    add_receipts, add_times, audit, without_rejected, write_audit_with, write_restore_losses, write_restore_step,
+    Audit, AuditOptions, AuditTextOptions, AuditedArchive as _, BackupSet, PartKind, Readiness, add_receipts,
+    add_times, audit, flaws, severity_options, without_unrestorable, write_audit_with, write_restore_losses,
+    write_restore_step,
 };
-use veritar_core::code::Severity;
+use veritar_core::code::{self, Severity};
 use veritar_core::{escaped, escaped_message, escaped_path, shell_quoted};
 use veritar_history::document::ArchiveRecord;
 use veritar_io::ArchivePath;
@@ -30,7 +31,7 @@ use veritar_report::TextWriter;
 use veritar_verify::FoundArchives;
 
 use crate::cli::args::archive_path::path_parser;
-use crate::cli::args::audit::PartName;
+use crate::cli::args::audit::{PartName, repeated_options};
 use crate::cli::args::secrets::{restore_options, typed_secret_options};
 use crate::cli::args::time_range;
 use crate::cli::args::{CheckArgs, ReadArgs, options};
@@ -185,14 +186,17 @@ fn new_plan(args: &RestoreArgs) -> Result<ControlFlow<Exit, Plan>, CliError> {
             Readiness::Undecided => {
                 ("no archive could be opened or checked; the errors above say what is missing", Exit::Inconclusive)
             }
-            _ => ("no archive passed, so there is nothing to restore", Exit::Fail),
+            _ => (
+                "no archive passed, and none can be restored safely; the report above says what can be saved",
+                Exit::Fail,
+            ),
         };
         output::print_error(message);
         return Ok(ControlFlow::Break(exit));
     }
 
     let target = args.target.to_target();
-    let mut restore = ClusterRestore::new(&set.to_restore, &records, &target);
+    let mut restore = set.restore(&records, &target);
     let handover = args.target.handover(restore, &target, &typed_secret_options(&args.reading.keys))?;
     if let Some(handover) = &handover {
         (_, restore) = restore.split_off_registry();
@@ -223,6 +227,11 @@ fn new_plan(args: &RestoreArgs) -> Result<ControlFlow<Exit, Plan>, CliError> {
             return Ok(ControlFlow::Break(Exit::Fail));
         }
     }
+    for archive in restore.archives() {
+        if let ControlFlow::Break(exit) = confirm_flaws(archive, args)? {
+            return Ok(ControlFlow::Break(exit));
+        }
+    }
     let losses = set.losses(&records);
     if args.yes && !losses.is_empty() {
         let state =
@@ -240,6 +249,26 @@ fn new_plan(args: &RestoreArgs) -> Result<ControlFlow<Exit, Plan>, CliError> {
     Ok(ControlFlow::Continue(plan))
 }
 
+/// Breaks with an exit code if the archive is flawed, unless the user accepts that. `--yes` is no answer to this.
+fn confirm_flaws(archive: &ArchiveRecord, args: &RestoreArgs) -> Result<ControlFlow<Exit>, CliError> {
+    let Some(codes) = flaws(archive) else { return Ok(ControlFlow::Continue(())) };
+    let name = escaped(archive.file_name().as_bytes());
+    if args.yes {
+        let remedy = match &codes[..] {
+            [] => "remove --fail-on".to_owned(),
+            codes => format!("add `{}`", severity_options(codes)),
+        };
+        output::print_error(&format!(
+            "{name} does not pass; to restore it with its flaws, run without --yes, or {remedy}"
+        ));
+        return Ok(ControlFlow::Break(Exit::Fail));
+    }
+    Ok(match terminal::ask(&format!("{name} does not pass. Restore it with the flaws above?"))? {
+        Answer::Yes => ControlFlow::Continue(()),
+        Answer::Skip | Answer::Stop => ControlFlow::Break(Exit::Inconclusive),
+    })
+}
+
 /// Verifies the archives and audits them as a set.
 fn audit_archives(args: &RestoreArgs) -> Result<(Audit, Vec<ArchiveRecord>), CliError> {
     let mut verifying = options::verify_options(&args.checks, &args.reading, None)?;
@@ -248,6 +277,14 @@ fn audit_archives(args: &RestoreArgs) -> Result<(Audit, Vec<ArchiveRecord>), Cli
     audit_options.grouping.zone = time_range::local_zone();
     // Backups stop when their cluster is lost, so their age is no reason to refuse a restore.
     audit_options.max_age = Some(SignedDuration::MAX);
+    if verifying.severities.get(&code::RULE_TOO_OLD).is_none() {
+        verifying
+            .severities
+            .set(&code::RULE_TOO_OLD, Severity::Info)
+            .map_err(|error| CliError::Usage(error.to_string()))?;
+    }
+    audit_options.severities = verifying.severities.clone();
+    audit_options.series.repeated = repeated_options(&args.checks, &args.reading, &verifying);
     audit_options.parts = args.parts.iter().copied().map(PartKind::from).collect();
     audit_options.clusters = args.cluster.iter().cloned().collect();
 
@@ -261,7 +298,7 @@ fn audit_archives(args: &RestoreArgs) -> Result<(Audit, Vec<ArchiveRecord>), Cli
         Some(file) => ArchivePath::from(&*file),
         None => path,
     };
-    let found = without_rejected(found.paths, &args.paths);
+    let found = without_unrestorable(found.paths, &args.paths);
     let archives: Vec<ArchivePath> = found.into_iter().map(absolute).collect();
 
     let mut records = vec![ArchiveRecord::default(); archives.len()];
@@ -331,6 +368,12 @@ fn perform(
     answers: &mut BTreeMap<String, String>,
     args: &RestoreArgs,
 ) -> Result<ControlFlow<Exit>, CliError> {
+    if let Some(condition) = &step.condition
+        && shell::command(condition, &args.work_dir, &[]).status().is_ok_and(|status| status.code() == Some(1))
+    {
+        output::print_note(&format!("step {number} is not needed"));
+        return Ok(ControlFlow::Continue(()));
+    }
     output::print_report(|out| {
         writeln!(out)?;
         write_restore_step(out, number, &step.step)

@@ -6,7 +6,7 @@ use std::path::{Path, PathBuf};
 
 use jiff::Timestamp;
 use serde::{Deserialize, Serialize};
-use veritar_audit::{ClusterRestore, PlannedRestoreStep, RestoreStep};
+use veritar_audit::{ClusterRestore, RestoreStep, Step};
 use veritar_core::escaped_path;
 use veritar_io::read_up_to;
 
@@ -52,6 +52,9 @@ pub(super) struct PlannedStep {
     #[serde(flatten)]
     pub(super) step: RestoreStep,
     pub(super) is_read_only: bool,
+    /// See [`Step::condition`].
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub(super) condition: Option<String>,
     /// The placeholders in the command whose values the user must supply, each with its description.
     pub(super) placeholders: Vec<(String, String)>,
     /// The time at which the step was completed or skipped.
@@ -69,9 +72,10 @@ pub(super) struct Handover {
 
 impl Plan {
     pub(super) fn new(restore: ClusterRestore<'_>, handover: Option<Handover>) -> Self {
-        let plan = |step: PlannedRestoreStep| PlannedStep {
+        let plan = |step: Step| PlannedStep {
             is_read_only: step.is_read_only,
             placeholders: step.placeholders().map(|(name, meaning)| (name.to_owned(), meaning.to_owned())).collect(),
+            condition: step.condition().map(str::to_owned),
             step: step.into(),
             done: None,
             is_skipped: false,

@@ -124,6 +124,6 @@ impl TargetArgs {
         words.extend(self.dtr_http_port.map(|port| format!("--dtr-http-port {port}")));
         words.extend(self.dtr_https_port.map(|port| format!("--dtr-https-port {port}")));
         words.push(secret_options.to_owned());
-        words.join(" ").trim_end().to_owned()
+        words.join(" ").trim_end().to_owned() + &restore.verdict_options()
     }
 }

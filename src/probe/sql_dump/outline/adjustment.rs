@@ -10,6 +10,8 @@ pub enum Adjustment {
     Needless,
     /// It creates the schema `public`, which a new database already has.
     CreatesPublicSchema,
+    /// It creates the extension TimescaleDB, which must be told that a restore follows.
+    CreatesTimescale,
     /// It switches off `transaction_timeout`, which only exists since version 17.
     SetsTransactionTimeout,
     /// It sets the attributes and the password of a role, which may be the one that runs the restore.
@@ -61,6 +63,9 @@ impl Adjustment {
             || (!has_content && is_drop(tokens))
         {
             return Some(Self::Needless);
+        }
+        if matches!(named(tokens, "create extension if not exists"), Some((b"timescaledb", _))) {
+            return Some(Self::CreatesTimescale);
         }
         if matches!(named(tokens, "create schema"), Some((b"public", []))) {
             return Some(Self::CreatesPublicSchema);

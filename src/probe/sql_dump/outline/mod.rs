@@ -41,6 +41,8 @@ pub struct DumpOutline {
     pub declared_roles: BTreeSet<Vec<u8>>,
     /// The owners of objects that only a superuser may own, such as event triggers.
     pub privileged_owners: BTreeSet<Vec<u8>>,
+    /// The number of tables that each role owns.
+    pub table_owners: BTreeMap<Vec<u8>, u64>,
     /// The roles whose own privileges apply during the restore, such as the owners of materialized views.
     pub acting_roles: BTreeSet<Vec<u8>>,
     /// Whether the dump changes roles or settings of the whole server.
@@ -82,6 +84,8 @@ pub struct DumpedDatabase {
     pub tables: BTreeMap<TableName, DumpedTable>,
     /// The foreign tables that the dump creates, each with whether the dump has rows for it.
     pub foreign_tables: BTreeMap<TableName, bool>,
+    /// Whether the dump creates the extension TimescaleDB.
+    pub has_timescale: bool,
     /// The number of large objects.
     pub large_objects: u64,
     /// Whether the dump creates an event trigger, which may add rows during the restore.

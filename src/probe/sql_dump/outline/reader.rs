@@ -191,6 +191,12 @@ impl OutlineBuilder {
             (None, Some(object)) => (object, first),
             (None, None) => return,
         };
+        if after(object, "table").is_some()
+            && let Some(owner) = &owner
+        {
+            let tables = self.outline.table_owners.entry(owner.clone()).or_default();
+            *tables = tables.saturating_add(1);
+        }
         if FOR_SUPERUSERS.iter().any(|kind| after(object, kind).is_some()) {
             self.outline.privileged_owners.extend(owner);
         } else if self.is_after_materialized_view || after(object, "publication").is_some() {
@@ -223,6 +229,7 @@ impl OutlineBuilder {
             let is_cleaning = adjustment == Adjustment::Needless
                 && ["create role", "create tablespace"].iter().all(|keywords| after(tokens, keywords).is_none());
             let changes_nothing = is_cleaning || adjustment == Adjustment::CreatesPublicSchema;
+            self.current_database().has_timescale |= adjustment == Adjustment::CreatesTimescale;
             self.adjust(position, adjustment);
             if changes_nothing {
                 return;

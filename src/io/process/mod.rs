@@ -18,20 +18,20 @@
 mod command;
 mod watchdog;
 mod redact;
-mod process;
+mod child;
 mod stderr;
 mod progress;
 mod error;
 mod path_state;
 mod executables;
 
+pub use child::{isolated, isolated_with_user_locale};
 pub use command::{Command, REDACTED};
 pub use error::{CommandError, CommandFailure, ExitStatus};
 pub use executables::find_executables;
-pub(crate) use path_state::PathState;
-pub use process::{isolated, isolated_with_user_locale};
+pub use path_state::PathState;
 pub use progress::{CommandProgress, ProgressHandler};
-pub(crate) use redact::Redactor;
+pub use redact::Redactor;
 pub use stderr::MAX_STDERR_BYTES;
 
 use std::io::{self, Write};
@@ -40,7 +40,7 @@ use std::time::{Duration, Instant, SystemTime};
 
 use serde::{Deserialize, Serialize};
 
-use process::{ChildProcess, ProgramState};
+use child::{ChildProcess, ProgramState};
 use stderr::StderrReader;
 
 const READ_BYTES: usize = 256 << 10;

@@ -14,7 +14,8 @@ use std::time::{Duration, Instant};
 
 use rustix::event::{PollFd, PollFlags, Timespec, poll};
 use rustix::process::{Pid, Signal, WaitId, WaitIdOptions, kill_process, kill_process_group, waitid};
-use veritar_io::platform;
+
+use crate::platform;
 use zeroize::Zeroizing;
 
 use super::command::{Command, EnvValue};

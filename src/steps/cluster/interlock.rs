@@ -6,7 +6,9 @@
 use veritar_core::shell_quoted;
 use veritar_history::INTERLOCK_CONFIG;
 
-use super::{ClusterRestore, PlannedRestoreStep, stop_if, swarm};
+use super::{ClusterRestore, Step, stop_if, swarm};
+use crate::Command;
+use crate::command::shell;
 
 /// The name of this data in the coverage of `rules/ucp.toml`.
 pub(super) const COVERAGE: &str = "routing mesh and Interlock settings";
@@ -43,12 +45,14 @@ pub(super) fn save(set: ClusterRestore<'_>) -> Vec<String> {
     commands
 }
 
-/// Returns the step that applies the saved settings, if the Swarm backup has any.
-pub(super) fn apply(set: ClusterRestore<'_>) -> Option<PlannedRestoreStep> {
-    set.ucp.and(set.interlock_configs()?.last())?;
+/// Returns the step that applies the saved settings, unless the Swarm backup is known to have none.
+pub(super) fn apply(set: ClusterRestore<'_>) -> Option<Step> {
+    if set.ucp.is_none() || set.interlock_configs().is_some_and(<[String]>::is_empty) {
+        return None;
+    }
     let mut commands = Vec::from_iter(set.swarm.and_then(swarm::require_restored_manager));
-    commands.extend([
-        FIND_CONFIG.to_owned(),
+    let condition = set.interlock_configs().is_none().then(|| Command::OnlyIf(format!("test -s ~/{FILE}")));
+    commands.extend([ FIND_CONFIG.to_owned(),
         stop_if(r#"test -z "$config""#, "enable layer 7 routing in the admin settings of UCP, and repeat this step"),
         format!("last=$(docker config ls --format '{{{{.Name}}}}' | sed -n 's/^{INTERLOCK_CONFIG}-//p' | sort -n | tail -n 1)"),
         format!("new={INTERLOCK_CONFIG}-$((last + 1))"),
@@ -57,12 +61,12 @@ pub(super) fn apply(set: ClusterRestore<'_>) -> Option<PlannedRestoreStep> {
          --config-rm \"$config\" --config-add \"source=$new,target=/config.toml\" ucp-interlock"
             .to_owned(),
     ]);
-    Some(PlannedRestoreStep {
-        action: "Apply the settings of Interlock from the Swarm backup, on the first manager".to_owned(),
+    Some(Step {
+        action: "Apply the saved settings of Interlock, on the first manager".to_owned(),
         warning: Some("restarts Interlock and its proxies"),
         needs: vec!["layer 7 routing, enabled in the admin settings of UCP".to_owned()],
-        commands,
+        commands: condition.into_iter().chain(shell(commands)).collect(),
         check: Some(format!("your applications answer under their host names; then delete ~/{FILE}, which has keys")),
-        ..PlannedRestoreStep::default()
+        ..Step::default()
     })
 }

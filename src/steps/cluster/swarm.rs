@@ -4,13 +4,14 @@
 //! such as the manager's address were *captured* from the archive during its verification.
 
 use core::net::{IpAddr, SocketAddr};
+use veritar_history::cluster::SWARM_LOCK;
 
-use veritar_backup::SWARM_LOCK;
 use veritar_core::shell_quoted;
 use veritar_history::document::ArchiveRecord;
 
-use super::PlannedRestoreStep;
+use super::Step;
 use super::archive::{self, FIND_ROOT, RestorePath};
+use crate::command::shell;
 
 const DEFAULT_LISTEN_ADDRESS: &str = "0.0.0.0:2377";
 
@@ -63,7 +64,7 @@ pub(super) fn address(archive: &ArchiveRecord) -> Option<&str> {
     advertised_address(archive).map(host_of)
 }
 
-pub(super) fn steps(archive: &ArchiveRecord) -> [PlannedRestoreStep; 3] {
+pub(super) fn steps(archive: &ArchiveRecord) -> [Step; 3] {
     [unpack(archive), start(archive), remove_old_managers(archive)]
 }
 
@@ -87,7 +88,7 @@ fn directory_in_archive(archive: &ArchiveRecord) -> &str {
 
 /// Returns the step that unpacks the archive into `swarm.new`, and then replaces the node's Swarm directory with the
 /// unpacked one. The replaced directory is kept as `swarm.old`.
-fn unpack(archive: &ArchiveRecord) -> PlannedRestoreStep {
+fn unpack(archive: &ArchiveRecord) -> Step {
     let directory = directory();
     let old = directory.with_suffix(".old");
     let new = directory.with_suffix(".new");
@@ -114,17 +115,17 @@ fn unpack(archive: &ArchiveRecord) -> PlannedRestoreStep {
     ]);
 
     let version = archive.captured("engine").unwrap_or("of the same version");
-    PlannedRestoreStep {
+    Step {
         action: "Unpack the Swarm backup".to_owned(),
         warning: Some("stops Docker, and with it every container on this machine"),
         needs: vec![format!("Docker Engine {version} as on the old manager, on a machine that is not part of a Swarm")],
-        commands,
-        ..PlannedRestoreStep::default()
+        commands: shell(commands),
+        ..Step::default()
     }
 }
 
 /// Returns the step that makes a new cluster from the unpacked directory.
-fn start(archive: &ArchiveRecord) -> PlannedRestoreStep {
+fn start(archive: &ArchiveRecord) -> Step {
     let address = shell_quoted(advertised_address(archive).unwrap_or("MANAGER_ADDRESS"));
     let mut init = format!("docker swarm init --force-new-cluster --advertise-addr {address}");
     if let Some(address) = archive.captured("listen").filter(|address| *address != DEFAULT_LISTEN_ADDRESS) {
@@ -172,24 +173,37 @@ fn start(archive: &ArchiveRecord) -> PlannedRestoreStep {
     // `veritar backup` held this lock while it wrote the archive.
     commands
         .push(format!("if docker config inspect {SWARM_LOCK} &> /dev/null; then docker config rm {SWARM_LOCK}; fi"));
-    PlannedRestoreStep {
+    Step {
         action: "Start Docker as the first manager of the new cluster".to_owned(),
         warning: Some(
             "the services of the backup start at once if their images are on this machine or can be pulled; make sure \
              that no manager of the old cluster is running",
         ),
-        commands,
+        commands: shell(commands),
         check: Some(format!(
             "`docker info --format '{{{{.Swarm.NodeID}}}}'` prints {}; any other ID means a new, empty Swarm",
             node.unwrap_or("the ID of the old manager")
         )),
-        ..PlannedRestoreStep::default()
+        ..Step::default()
     }
 }
 
+/// UCP is the external certificate authority of its Swarm, on port 12381, and no node can join while it is absent.
+/// Docker's command line cannot remove an authority, so this sends the engine its own settings with a second
+/// `CAConfig`, which it merges with the first.
+const REMOVE_UCP_AUTHORITY: &str = r#"cluster() { docker info --format "{{with .Swarm.Cluster}}$1{{end}}"; }
+authorities() { cluster '{{range .Spec.CAConfig.ExternalCAs}}{{println .URL}}{{end}}' | grep ^http; }
+if urls=$(authorities) && ! grep -qv :12381 <<< "$urls"; then
+  spec=$(cluster '{{json .Spec}}' | sed 's/}$/,"CAConfig":{"ExternalCAs":[]}}/')
+  printf '%s\r\n' "POST /swarm/update?version=$(cluster '{{.Version.Index}}') HTTP/1.0" \
+    'Content-Type: application/json' "Content-Length: $(wc -c <<< "$spec")" '' "$spec" |
+    { cat; sleep 2; } | docker system dial-stdio | sed -n /message/p || true
+fi
+if authorities; then echo 'no node can join unless one of these certificate authorities answers' >&2; fi"#;
+
 /// Returns the step that removes the managers that `--force-new-cluster` has excluded. They keep their role, but have
 /// no manager status, which tells them from any that have joined since. Workers remain, because they can reconnect.
-fn remove_old_managers(archive: &ArchiveRecord) -> PlannedRestoreStep {
+fn remove_old_managers(archive: &ArchiveRecord) -> Step {
     let mut commands = Vec::from_iter(require_restored_manager(archive));
     commands.extend(
         [
@@ -198,17 +212,21 @@ fn remove_old_managers(archive: &ArchiveRecord) -> PlannedRestoreStep {
         ]
         .map(str::to_owned),
     );
-    PlannedRestoreStep {
+    commands.push(REMOVE_UCP_AUTHORITY.to_owned());
+    Step {
         action: "Remove the other managers of the old cluster".to_owned(),
-        warning: Some("deletes these nodes and their labels from the Swarm; their machines can join it as new nodes"),
-        commands,
+        warning: Some(
+            "deletes these nodes and their labels from the Swarm; their machines can join it as new nodes; if UCP \
+ was the certificate authority, the Swarm takes over until UCP is restored",
+        ),
+        commands: shell(commands),
         check: Some("`docker node ls --filter role=manager` lists only this node".to_owned()),
-        ..PlannedRestoreStep::default()
+        ..Step::default()
     }
 }
 
 /// Returns the last step of the whole restore, which removes the old Swarm directory and turns autolock back on.
-pub(super) fn clean_up(archive: &ArchiveRecord) -> PlannedRestoreStep {
+pub(super) fn clean_up(archive: &ArchiveRecord) -> Step {
     let (old, locked_key) =
         (directory().with_suffix(".old"), directory().with_suffix("/certificates/swarm-node.key.locked"));
     let mut commands = directory().setup_commands();
@@ -218,13 +236,13 @@ pub(super) fn clean_up(archive: &ArchiveRecord) -> PlannedRestoreStep {
         commands.push("docker swarm update --autolock=true > /dev/null".to_owned());
         commands.push(keep_private("docker swarm unlock-key --quiet", "swarm-unlock-key"));
     }
-    PlannedRestoreStep {
+    Step {
         action: "When everything is running, clean up on the first manager, and back up the new cluster".to_owned(),
         warning: Some("deletes the Swarm directory that this machine had before"),
-        commands,
+        commands: shell(commands),
         check: is_locked(archive).then(|| {
             "store the new unlock key, which is in ~/swarm-unlock-key, outside this cluster, and use it for the next backups".to_owned()
         }),
-        ..PlannedRestoreStep::default()
+        ..Step::default()
     }
 }

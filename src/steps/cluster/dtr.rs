@@ -3,15 +3,16 @@
 //! DTR (Docker Trusted Registry, later renamed MSR) runs on a cluster that UCP manages. Each of its servers is called a
 //! *replica*. The metadata is its database, which is backed up separately from the images.
 
-use veritar_backup::ProductImage;
 use veritar_core::shell_quoted;
+use veritar_history::cluster::ProductImage;
+use veritar_history::cluster::registry_origin::is_storage;
 use veritar_history::document::ArchiveRecord;
 
 use super::archive::{self, RestorePath};
 use super::storage::{Storage, is_in_bucket};
 use super::target::{DtrPorts, Image, assumed};
-use super::{ClusterRestore, PlannedRestoreStep, release, stop_if};
-use crate::registry_origin::is_storage;
+use super::{ClusterRestore, Step, release, stop_if};
+use crate::command::shell;
 
 /// The steps ask for each of these environment variables that is not set, with these arguments of `read`.
 const QUESTIONS: [(&str, &str); 3] = [
@@ -20,7 +21,7 @@ const QUESTIONS: [(&str, &str); 3] = [
     ("DTR_EXTERNAL_URL", "-rp 'URL of DTR for its users: '"),
 ];
 
-pub(super) fn steps(set: ClusterRestore<'_>) -> Vec<PlannedRestoreStep> {
+pub(super) fn steps(set: ClusterRestore<'_>) -> Vec<Step> {
     let stated = Storage::of(set);
     let assumption =
         stated.is_none().then(|| assumed("a DTR that kept its images in its default volume or in the cloud"));
@@ -55,11 +56,11 @@ fn ucp_url(set: ClusterRestore<'_>) -> String {
 }
 
 /// Returns the step that stops the restore of DTR on a node where UCP, or anything else in Docker, has its ports.
-fn check_ports(ports: DtrPorts) -> PlannedRestoreStep {
+fn check_ports(ports: DtrPorts) -> Step {
     let DtrPorts { http, https, .. } = ports;
-    PlannedRestoreStep {
+    Step {
         action: "Go to the node for DTR, which is usually a worker, and check that its ports are free".to_owned(),
-        commands: vec![
+        commands: shell([
             "containers=$(docker container ls --format '{{.Names}} {{.Ports}}' | sed /^dtr-/d)".to_owned(),
             // A service publishes its ports on all nodes, but only a manager can list them.
             "services=$(docker service ls --format '{{.Name}} {{.Ports}}' 2> /dev/null || true)".to_owned(),
@@ -67,15 +68,15 @@ fn check_ports(ports: DtrPorts) -> PlannedRestoreStep {
                 &format!(r#"printf '%s\n' "$containers" "$services" | grep -E ':({http}|{https})->'"#),
                 "a port of DTR is in use; choose another node, or other ports",
             ),
-        ],
+        ]),
         is_read_only: true,
-        ..PlannedRestoreStep::default()
+        ..Step::default()
     }
 }
 
 /// Returns the step that destroys the old replica, but only if this engine has it. `destroy` acts through UCP, so it
 /// could otherwise hit the live cluster during a trial restore. It may also fail if there is no replica.
-fn remove(dtr: &ArchiveRecord, set: ClusterRestore<'_>, storage: &Storage<'_>) -> PlannedRestoreStep {
+fn remove(dtr: &ArchiveRecord, set: ClusterRestore<'_>, storage: &Storage<'_>) -> Step {
     let (replica, image) = (replica(set), Image::of(ProductImage::Dtr, dtr));
     let mut commands = vec![
         "names=$(docker container ls --all --filter name=dtr- --format '{{.Names}}')".to_owned(),
@@ -107,13 +108,13 @@ fn remove(dtr: &ArchiveRecord, set: ClusterRestore<'_>, storage: &Storage<'_>) -
         image.name,
         ucp_url(set)
     ));
-    PlannedRestoreStep {
+    Step {
         action: "If this node still has the old replica of DTR, remove it".to_owned(),
         warning: Some("deletes the volumes of the replica, and with them all images that are stored on this node"),
         needs: vec!["an administrator of UCP".to_owned()],
-        commands,
+        commands: shell(commands),
         check: Some("no other node has a replica of the old DTR; if one does, destroy that replica too".to_owned()),
-        ..PlannedRestoreStep::default()
+        ..Step::default()
     }
 }
 
@@ -161,7 +162,7 @@ impl ClusterRestore<'_> {
     }
 }
 
-fn restore(dtr: &ArchiveRecord, set: ClusterRestore<'_>, storage: &Storage<'_>) -> PlannedRestoreStep {
+fn restore(dtr: &ArchiveRecord, set: ClusterRestore<'_>, storage: &Storage<'_>) -> Step {
     const THIS_NODE: &str = r#""$(docker info --format '{{.Name}}')""#;
 
     let image = Image::of(ProductImage::Dtr, dtr);
@@ -190,21 +191,21 @@ fn restore(dtr: &ArchiveRecord, set: ClusterRestore<'_>, storage: &Storage<'_>) 
     }
 
     // A user may paste these commands into a terminal. `read` does not take the following lines as its answer, because
-    // `PlannedRestoreStep::script` wraps them in one block, which bash reads completely before it runs anything.
+    // `Step::script` wraps them in one block, which bash reads completely before it runs anything.
     let mut commands: Vec<String> = preparation.into_iter().collect();
     commands.extend(
         QUESTIONS.map(|(name, question)| format!(r#"test -n "${name}" || {{ read {question} {name}; echo; }}"#)),
     );
     commands.push(format!("export {}", QUESTIONS.map(|(name, _)| name).join(" ")));
     commands.push(archive::pipe(dtr, &run));
-    PlannedRestoreStep {
+    Step {
         action: format!(
             "Restore the metadata of DTR, on {}",
             set.target.dtr_node.as_deref().unwrap_or("the same node")
         ),
         needs,
-        commands,
+        commands: shell(commands),
         check: Some("an image can be pulled; then add the other replicas with the command `join`".to_owned()),
-        ..PlannedRestoreStep::default()
+        ..Step::default()
     }
 }

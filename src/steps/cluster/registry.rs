@@ -3,15 +3,15 @@
 //! DTR (Docker Trusted Registry) needs a database, its metadata, besides the images. A *plain* registry needs only the
 //! images.
 
+use veritar_history::cluster::registry_origin::{archived_volume, belongs_to_dtr, belongs_to_msr_3};
+use veritar_history::cluster::{AuditedArchive as _, PartKind};
 use veritar_history::document::ArchiveRecord;
 
-use super::PlannedRestoreStep;
+use super::Step;
 use super::archive::RestorePath;
 use super::storage::{recorded_path, storage_member, unpack_images};
 use super::target::assumed;
-use crate::part::PartKind;
-use crate::record::AuditedArchive as _;
-use crate::registry_origin::{archived_volume, belongs_to_dtr, belongs_to_msr_3};
+use crate::command::shell;
 
 /// The storage directory in the official image of the registry.
 const DEFAULT_DIRECTORY: &str = "/var/lib/registry";
@@ -25,7 +25,7 @@ pub(super) fn is_plain(archive: &ArchiveRecord) -> bool {
     archive.part() == Some(PartKind::Images) && !belongs_to_dtr(archive) && !belongs_to_msr_3(archive) && !has_ids
 }
 
-pub(super) fn steps(images: &ArchiveRecord) -> Vec<PlannedRestoreStep> {
+pub(super) fn steps(images: &ArchiveRecord) -> Vec<Step> {
     let stated = storage(images);
     let assumption = stated.is_none().then(|| assumed(&format!("a registry that uses {DEFAULT_DIRECTORY}")));
     let storage = stated.unwrap_or_else(|| RestorePath::at(DEFAULT_DIRECTORY));
@@ -55,7 +55,7 @@ fn storage(images: &ArchiveRecord) -> Option<RestorePath> {
 
 /// Returns the step that asks the registry for every restored repository, in case it is configured to use another
 /// directory.
-fn check(storage: &RestorePath) -> PlannedRestoreStep {
+fn check(storage: &RestorePath) -> Step {
     let mut commands = storage.setup_commands();
     commands.push(format!("cd {}", storage.with_suffix("/docker/registry/v2/repositories")));
     commands.push(
@@ -66,14 +66,14 @@ fn check(storage: &RestorePath) -> PlannedRestoreStep {
 done"#
             .to_owned(),
     );
-    PlannedRestoreStep {
+    Step {
         action: "Start the registry, and check that it has all repositories".to_owned(),
         needs: vec![
             "its configuration, certificates and passwords, which a backup of images does not contain".to_owned(),
             "its URL in the variable REGISTRY_URL, unless that is http://localhost:5000".to_owned(),
         ],
-        commands,
+        commands: shell(commands),
         check: Some("each repository is printed with its tags".to_owned()),
-        ..PlannedRestoreStep::default()
+        ..Step::default()
     }
 }

@@ -1,12 +1,13 @@
 //! Builds the commands that download archives from object stores and web servers to the machine being restored.
 
 use veritar_core::{human_bytes, shell_quoted};
+use veritar_history::cluster::AuditedArchive as _;
+use veritar_history::cluster::registry_origin::is_storage;
 use veritar_history::document::ArchiveRecord;
-use veritar_steps::{is_remote, is_web, without_leading_dash};
 
-use super::{ClusterRestore, PlannedRestoreStep};
-use crate::record::AuditedArchive as _;
-use crate::registry_origin::is_storage;
+use super::{ClusterRestore, Step};
+use crate::command::shell;
+use crate::{is_remote, is_web, without_leading_dash};
 
 /// The storage of a registry stays in its bucket.
 fn is_downloaded(archive: &ArchiveRecord) -> bool {
@@ -40,7 +41,7 @@ fn with_later_parts(first: &str, archive: &ArchiveRecord) -> Vec<String> {
 }
 
 /// Returns the step that downloads the remote archives of a set, or `None` if all are local.
-pub(super) fn step(set: ClusterRestore<'_>) -> Option<PlannedRestoreStep> {
+pub(super) fn step(set: ClusterRestore<'_>) -> Option<Step> {
     let remote: Vec<&ArchiveRecord> = set.archives().filter(|archive| is_downloaded(archive)).collect();
     if remote.is_empty() {
         return None;
@@ -54,11 +55,11 @@ pub(super) fn step(set: ClusterRestore<'_>) -> Option<PlannedRestoreStep> {
     if remote.iter().any(|archive| is_web(&archive.source)) {
         needs.push("the complete URLs, because passwords and signatures are not shown here".to_owned());
     }
-    Some(PlannedRestoreStep {
+    Some(Step {
         action: "Download the archives".to_owned(),
         needs,
-        commands: remote.into_iter().flat_map(download).collect(),
-        ..PlannedRestoreStep::default()
+        commands: shell(remote.into_iter().flat_map(download)),
+        ..Step::default()
     })
 }
 

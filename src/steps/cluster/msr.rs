@@ -5,15 +5,16 @@
 //!
 //! The commands follow "Restore from an MSR backup" and "Restore the data extract" in the manual of MSR 3.1.
 
-use veritar_backup::Orchestrator;
 use veritar_core::shell_quoted;
+use veritar_history::cluster::Orchestrator;
+use veritar_history::cluster::registry_origin::msr_stack;
 use veritar_history::document::ArchiveRecord;
 
 use super::archive::{self, RestorePath};
 use super::storage::{Storage, storage_member, unpack_images};
 use super::target::assumed;
-use super::{ClusterRestore, PlannedRestoreStep, stop_if};
-use crate::registry_origin::msr_stack;
+use super::{ClusterRestore, Step, stop_if};
+use crate::command::shell;
 
 /// The commands that differ between Kubernetes and Swarm.
 struct Installation {
@@ -64,7 +65,7 @@ impl Installation {
     }
 }
 
-pub(super) fn steps(metadata: &ArchiveRecord, set: ClusterRestore<'_>) -> Vec<PlannedRestoreStep> {
+pub(super) fn steps(metadata: &ArchiveRecord, set: ClusterRestore<'_>) -> Vec<Step> {
     let (deployment, stack) = (metadata.recorded("installation"), set.archives().find_map(msr_stack));
     let name = set.target.installation.as_deref().or(deployment).or(stack).unwrap_or("MSR_INSTALLATION");
     let stated = deployment.map(|_| Orchestrator::Kubernetes).or(stack.map(|_| Orchestrator::Swarm));
@@ -79,11 +80,11 @@ pub(super) fn steps(metadata: &ArchiveRecord, set: ClusterRestore<'_>) -> Vec<Pl
         needs.push(assumed("Kubernetes") + "; for Swarm, run `veritar restore --orchestrator swarm`");
     }
     let step =
-        |action: &str, commands| PlannedRestoreStep { action: action.to_owned(), commands, ..Default::default() };
+        |action: &str, commands| Step { action: action.to_owned(), commands: shell(commands), ..Default::default() };
     let after_finding = |command: String| [find.clone(), vec![command]].concat();
 
     let install = step(&format!("Install MSR {version} {place}"), find.clone());
-    let mut steps = vec![PlannedRestoreStep { needs, is_read_only: true, ..install }];
+    let mut steps = vec![Step { needs, is_read_only: true, ..install }];
     steps.extend(set.images.map(|images| {
         if !is_on_swarm {
             return unpack_images(images, storage_member(images), &RestorePath::at("IMAGE_VOLUME/docker"));
@@ -92,12 +93,12 @@ pub(super) fn steps(metadata: &ArchiveRecord, set: ClusterRestore<'_>) -> Vec<Pl
         let storage = Storage::of(set).filter(|_| stack == Some(name));
         storage.unwrap_or_else(|| Storage::Volume(format!("{name}_msr-storage"))).unpack(images)
     }));
-    steps.push(PlannedRestoreStep {
+    steps.push(Step {
         warning: Some("replaces all repositories, users and settings of this MSR"),
         ..step("Restore the metadata of MSR", after_finding(archive::pipe(metadata, &restore)))
     });
     steps.push(step("Register MSR with its user service again", after_finding(register)));
-    steps.push(PlannedRestoreStep {
+    steps.push(Step {
         needs: Vec::from_iter(
             is_on_swarm.then(|| "a manager; on a worker, run this there and skip it here".to_owned()),
         ),

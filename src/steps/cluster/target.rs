@@ -3,8 +3,8 @@
 //! An option comes first, then the receipt, then the archive. A value that none of them states is either a placeholder,
 //! or a default that the step names as an assumption.
 
-use veritar_backup::{Orchestrator, ProductImage};
 use veritar_core::shell_quoted;
+use veritar_history::cluster::{Orchestrator, ProductImage};
 use veritar_history::document::ArchiveRecord;
 
 use super::{ClusterRestore, swarm};

@@ -6,16 +6,15 @@
 //! Swarm, where the restore creates one. An audit cannot know on which machine its steps will run, so without a backup
 //! of the Swarm, the commands ask the engine.
 
-use veritar_backup::ProductImage;
 use veritar_core::shell_quoted;
+use veritar_history::cluster::ProductImage;
 use veritar_history::document::ArchiveRecord;
 
 use super::target::{Image, https_url};
-use super::{ClusterRestore, PlannedRestoreStep, archive, interlock, stop_if, swarm};
+use super::{ClusterRestore, Step, archive, interlock, stop_if, swarm};
+use crate::command::shell;
 
-/// The options for running the UCP image. SELinux blocks access to the Docker socket unless labelling is disabled, and
-/// other systems ignore that option.
-const RUN: &str = "--name ucp --security-opt label=disable -v /var/run/docker.sock:/var/run/docker.sock";
+const DOCKER_SOCKET: &str = "/var/run/docker.sock";
 
 /// Stores the ID of the Swarm in `$swarm`. Only a manager that can reach most other managers knows it.
 const FIND_SWARM: &str = "swarm=$(docker info --format '{{with .Swarm.Cluster}}{{.ID}}{{end}}')";
@@ -35,10 +34,10 @@ const FIND_INSTALLATION: [&str; 2] = [
 ];
 const IS_INSTALLED: &str = r#"test -n "$instances$agents""#;
 
-pub(super) fn steps(ucp: &ArchiveRecord, set: ClusterRestore<'_>) -> Vec<PlannedRestoreStep> {
+pub(super) fn steps(ucp: &ArchiveRecord, set: ClusterRestore<'_>) -> Vec<Step> {
     let image = Image::of(ProductImage::Ucp, ucp);
     let mut commands = Vec::new();
-    let mut restore = format!("docker container run --rm -i {RUN} {} restore", image.name);
+    let mut restore = ucp_restore_command(&image.name, DOCKER_SOCKET);
     if let Some(address) = set.manager_address().filter(|_| set.swarm.is_none()) {
         // The address is only for a new Swarm. Another manager of the existing one has another address.
         commands.push(FIND_SWARM.to_owned());
@@ -51,22 +50,32 @@ pub(super) fn steps(ucp: &ArchiveRecord, set: ClusterRestore<'_>) -> Vec<Planned
         Some(swarm) => uninstall_from_restored_swarm(ucp, swarm, set, &image),
         None => uninstall_from_live_swarm(ucp, set, &image),
     };
-    let restore = PlannedRestoreStep {
+    let restore = Step {
         action: "Restore UCP on the same machine".to_owned(),
         warning: Some("deletes the volumes of UCP on this machine before it reads the backup"),
         needs: vec![format!("{}, or a later patch release", image.need())],
-        commands,
+        commands: shell(commands),
         check: Some(format!(
             "`curl -sk {}/_ping` gets an answer, and for 15 minutes `docker ps` shows no unhealthy container",
             https_url("localhost", set.ucp_port())
         )),
-        ..PlannedRestoreStep::default()
+        ..Step::default()
     };
     vec![uninstall, restore]
 }
 
+/// Returns the command that restores UCP from a tar on its standard input. Both arguments are words for a shell.
+pub fn ucp_restore_command(image: &str, socket: &str) -> String {
+    format!("docker container run --rm -i {} {image} restore", run_options(socket))
+}
+
+/// SELinux blocks access to the Docker socket unless labelling is disabled, and other systems ignore that option.
+fn run_options(socket: &str) -> String {
+    format!("--name ucp --security-opt label=disable -v {socket}:{DOCKER_SOCKET}")
+}
+
 fn uninstall_command(image: &Image, quoted_id: &str) -> String {
-    format!("docker container run --rm {RUN} {} uninstall-ucp --id {quoted_id}", image.name)
+    format!("docker container run --rm {} {} uninstall-ucp --id {quoted_id}", run_options(DOCKER_SOCKET), image.name)
 }
 
 /// Returns the step that removes UCP from the Swarm that the machine already belongs to, if there is one.
@@ -74,7 +83,7 @@ fn uninstall_command(image: &Image, quoted_id: &str) -> String {
 /// It only removes the installation that was backed up, which has the ID of its Swarm or one in its containers' labels.
 /// Other nodes may have parts of UCP although this one has none, so `uninstall-ucp` runs even then, but may fail. Any
 /// other failure ends the step, because nothing else can remove UCP from the other nodes.
-fn uninstall_from_live_swarm(ucp: &ArchiveRecord, set: ClusterRestore<'_>, image: &Image) -> PlannedRestoreStep {
+fn uninstall_from_live_swarm(ucp: &ArchiveRecord, set: ClusterRestore<'_>, image: &Image) -> Step {
     let mut commands = vec![FIND_SWARM.to_owned(), REQUIRE_MANAGER.to_owned()];
     commands.extend(FIND_INSTALLATION.map(str::to_owned));
     commands.extend(interlock::save(set));
@@ -95,15 +104,15 @@ fn uninstall_from_live_swarm(ucp: &ArchiveRecord, set: ClusterRestore<'_>, image
         IS_INSTALLED,
         "nothing shows that the backup is of the UCP in this Swarm; to replace that UCP, run `uninstall-ucp` yourself",
     ));
-    PlannedRestoreStep {
+    Step {
         action: "If this machine is a manager of a Swarm, remove UCP from that Swarm".to_owned(),
         warning: Some(
             "deletes UCP and its volumes on all nodes, and stops its Kubernetes and Interlock; your own Swarm services, \
              secrets and volumes remain",
         ),
-        needs: vec![format!("{}; without a registry, load it from the offline bundle", image.need())],
-        commands,
-        ..PlannedRestoreStep::default()
+        needs: uninstall_needs(image),
+        commands: shell(commands),
+        ..Step::default()
     }
 }
 
@@ -116,11 +125,13 @@ fn uninstall_from_restored_swarm(
     swarm: &ArchiveRecord,
     set: ClusterRestore<'_>,
     image: &Image,
-) -> PlannedRestoreStep {
+) -> Step {
     let name = &image.name;
     let run = match ucp.captured("cluster").map(shell_quoted) {
         Some(id) => uninstall_command(image, &id),
-        None => format!("docker container run --rm -it {RUN} {name} uninstall-ucp --interactive"),
+        None => {
+            format!("docker container run --rm -it {} {name} uninstall-ucp --interactive", run_options(DOCKER_SOCKET))
+        }
     };
     let mut commands = Vec::from_iter(swarm::require_restored_manager(swarm));
     commands.extend(interlock::save(set));
@@ -129,14 +140,25 @@ fn uninstall_from_restored_swarm(
            test $? -lt 125\n  \
            echo 'uninstall-ucp has failed, so its services and containers are removed directly' >&2\n  \
            docker service ls --quiet --filter name=ucp- | xargs -r docker service rm\n  \
-           docker container ls --all --quiet --filter 'name=^/?ucp-' | xargs -r docker container rm --force\n\
+           docker container ls --all --quiet --filter 'name=^/?ucp-' | xargs -r docker container rm --force\n  \
+         docker secret ls --quiet --filter name=ucp- | xargs -r docker secret rm ||\n    \
+         echo 'other services still use these secrets of UCP' >&2\n\
          }}"
     ));
-    PlannedRestoreStep {
+    Step {
         action: "Remove UCP from the restored Swarm, which still has its services".to_owned(),
-        warning: Some("deletes the volumes of UCP in this cluster, and the services whose names begin with `ucp-`"),
-        needs: vec![format!("{}; without a registry, load it from the offline bundle", image.need())],
-        commands,
-        ..PlannedRestoreStep::default()
+        warning: Some(
+            "deletes the volumes of UCP in this cluster, and the services and secrets whose names begin with `ucp-`",
+        ),
+        needs: uninstall_needs(image),
+        commands: shell(commands),
+        ..Step::default()
     }
+}
+
+fn uninstall_needs(image: &Image) -> Vec<String> {
+    vec![
+format!("{}; without a registry, load it from the offline bundle", image.need()),
+"no node that is Down in `docker node ls`, or uninstall-ucp fails after two minutes; start the workers that still \
+ exist, and remove lost ones with `docker node rm --force NODE`".to_owned()]
 }

@@ -5,7 +5,7 @@ use std::path::Path;
 
 /// A summary of everything at and below a path. If two summaries differ, something was written in between.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
-pub(crate) struct PathState {
+pub struct PathState {
     entries: u64,
     bytes: u64,
     /// The latest ctime, in seconds and nanoseconds.
@@ -14,7 +14,7 @@ pub(crate) struct PathState {
 
 impl PathState {
     /// Summarises `path`, and skips entries that cannot be read. Returns `None` if the path does not exist.
-    pub(crate) fn at(path: &Path) -> Option<Self> {
+    pub fn at(path: &Path) -> Option<Self> {
         std::fs::symlink_metadata(path).ok()?;
         let mut state = Self::default();
         let mut paths = vec![path.to_owned()];

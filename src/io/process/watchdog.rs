@@ -10,7 +10,7 @@ use std::process::{Child, ChildStdin, Stdio};
 
 use rustix::process::Pid;
 
-use super::process::isolated;
+use super::child::isolated;
 
 /// A script that sends SIGTERM to the process group `$1` if stdin closes without a line.
 const TERMINATE_GROUP: &str = "if read -r line; then exit 0; fi; kill -s TERM -- \"-$1\"";

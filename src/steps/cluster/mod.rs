@@ -5,8 +5,7 @@
 //! (later MSR), and the images of that registry. Each is described by its *record*, the report on its verification.
 //!
 //! The module `download` builds the commands that fetch an archive, and `archive` those that unpack it. `target` and
-//! `storage` find out where the products belong. Each other module handles one product. The crate `steps` plans the
-//! restore of a backup that belongs to no cluster.
+//! `storage` find out where the products belong. Each other module handles one product.
 //!
 //! File names and values from archives are always quoted in commands.
 
@@ -22,66 +21,23 @@ mod target;
 mod swarm;
 mod ucp;
 
-pub(crate) use successors::is_successor;
+pub use successors::is_successor;
 pub use target::{DtrPorts, RestoreTarget};
+pub use ucp::ucp_restore_command;
 
 use veritar_core::shell_quoted;
+use veritar_history::cluster::registry_origin::{belongs_to_dtr, belongs_to_msr_3};
+use veritar_history::cluster::{AuditedArchive as _, PartKind};
 use veritar_history::document::ArchiveRecord;
-use veritar_steps::{Command, PIPEFAIL, Step, stop_if};
 
-use crate::part::{Part, PartKind};
-use crate::record::AuditedArchive as _;
-use crate::registry_origin::{belongs_to_dtr, belongs_to_msr_3};
+use crate::command::shell;
+use crate::{Reading, Step, UserOptions, stop_if};
 
-/// A step of a restore.
-#[derive(Debug, Clone, Default, PartialEq, Eq)]
-pub struct PlannedRestoreStep {
-    /// A short instruction that names the step.
-    pub action: String,
-    /// A warning about what the commands delete, stop or start.
-    pub warning: Option<&'static str>,
-    /// The prerequisites of the step.
-    pub needs: Vec<String>,
-    /// Commands for bash, run by root. File names and values in them are quoted.
-    pub commands: Vec<String>,
-    /// A way to confirm that the step worked.
-    pub check: Option<String>,
-    /// Whether the commands only read.
-    pub is_read_only: bool,
-}
-
-impl PlannedRestoreStep {
+impl Step {
     /// Returns the placeholders in the commands that the user must replace, each with its meaning.
     pub fn placeholders(&self) -> impl Iterator<Item = (&'static str, &'static str)> + use<> {
-        let commands = self.commands.concat();
-        PLACEHOLDERS.into_iter().filter(move |(name, _)| commands.contains(name))
-    }
-
-    /// Returns the commands as a script for a terminal, or `None` if there are none.
-    ///
-    /// Several commands become one block that stops at the first failure, because later commands could delete data that
-    /// is still needed.
-    pub fn script(&self) -> Option<String> {
-        match &self.commands[..] {
-            [] => None,
-            [command] => Some(command.clone()),
-            commands => {
-                let lines: Vec<String> = commands
-                    .iter()
-                    .filter(|command| *command != PIPEFAIL)
-                    .flat_map(|command| command.lines())
-                    .map(|line| format!("  {line}\n"))
-                    .collect();
-                Some(format!("(\n  set -eo pipefail\n{})", lines.concat()))
-            }
-        }
-    }
-}
-
-impl From<Step> for PlannedRestoreStep {
-    fn from(Step { action, warning, needs, commands, check }: Step) -> Self {
-        let commands = commands.iter().flat_map(Command::lines).collect();
-        Self { action, warning, needs, commands, check, is_read_only: false }
+        let script = self.script().unwrap_or_default();
+        PLACEHOLDERS.into_iter().filter(move |(name, _)| script.contains(name))
     }
 }
 
@@ -105,6 +61,7 @@ const PLACEHOLDERS: [(&str, &str); 12] = [
 #[derive(Clone, Copy)]
 pub struct ClusterRestore<'a> {
     target: &'a RestoreTarget,
+    options: &'a UserOptions,
     swarm: Option<&'a ArchiveRecord>,
     ucp: Option<&'a ArchiveRecord>,
     dtr: Option<&'a ArchiveRecord>,
@@ -112,7 +69,7 @@ pub struct ClusterRestore<'a> {
 }
 
 /// Adds the steps that restore Swarm, UCP and the registry. `steps` already holds the download and the verification.
-fn add_cluster_steps(steps: &mut Vec<PlannedRestoreStep>, set: ClusterRestore<'_>) {
+fn add_cluster_steps(steps: &mut Vec<Step>, set: ClusterRestore<'_>) {
     steps.extend(set.swarm.into_iter().flat_map(swarm::steps));
     steps.extend(set.ucp.into_iter().flat_map(|ucp| ucp::steps(ucp, set)));
     if set.swarm.is_some() || set.ucp.is_some() {
@@ -139,31 +96,32 @@ fn add_cluster_steps(steps: &mut Vec<PlannedRestoreStep>, set: ClusterRestore<'_
 }
 
 /// Returns the step that lets the other nodes join. It comes after the restore of UCP, which must be installed first.
-fn join_nodes(set: ClusterRestore<'_>) -> PlannedRestoreStep {
+fn join_nodes(set: ClusterRestore<'_>) -> Step {
     let action =
         if set.keeps_swarm() { "If the Swarm is new, let the other nodes join" } else { "Let the other nodes join" };
-    PlannedRestoreStep {
+    Step {
         action: action.to_owned(),
-        commands: vec![
+        commands: shell([
             "docker node ls".to_owned(),
             swarm::keep_private("{ docker swarm join-token manager; docker swarm join-token worker; }", "swarm-join-tokens"),
-        ],
+        ]),
         is_read_only: true,
         check: Some(
             "after the commands in ~/swarm-join-tokens have run on the other nodes, `docker node ls` shows every node as Ready; remove \
              workers that no longer exist with `docker node rm --force NODE`"
                 .to_owned(),
         ),
-        ..PlannedRestoreStep::default()
+        ..Step::default()
     }
 }
 
 impl<'a> ClusterRestore<'a> {
-    /// Prepares the restore of `parts`.
-    pub fn new(parts: &[Part], records: &'a [ArchiveRecord], target: &'a RestoreTarget) -> Self {
-        let archive = |kind| parts.iter().find(|part| part.kind == kind).and_then(|part| records.get(part.archive?));
+    /// Prepares the restore of `archives`, which were verified with `options`. Each is of another part.
+    pub fn new(archives: &[&'a ArchiveRecord], target: &'a RestoreTarget, options: &'a UserOptions) -> Self {
+        let archive = |kind| archives.iter().copied().find(|archive| archive.part() == Some(kind));
         Self {
             target,
+            options,
             swarm: archive(PartKind::Swarm),
             ucp: archive(PartKind::Ucp),
             dtr: archive(PartKind::Dtr),
@@ -172,12 +130,11 @@ impl<'a> ClusterRestore<'a> {
     }
 
     /// Returns the steps of the restore. There are none without archives.
-    pub fn steps(self) -> Vec<PlannedRestoreStep> {
+    pub fn steps(self) -> Vec<Step> {
         if self.archives().next().is_none() {
             return Vec::new();
         }
-        let mut steps: Vec<PlannedRestoreStep> =
-            download::step(self).into_iter().chain([self.verification()]).collect();
+        let mut steps: Vec<Step> = download::step(self).into_iter().chain([self.verification()]).collect();
         if self.archives().any(is_successor) {
             steps.extend(self.archives().flat_map(successors::steps));
             steps.extend(self.not_archived());
@@ -223,12 +180,18 @@ impl<'a> ClusterRestore<'a> {
         self.archives().any(|archive| archive.part() == Some(kind))
     }
 
+    /// Returns the options without which the archives would not pass, each after a space.
+    pub fn verdict_options(self) -> String {
+        let archives: Vec<&ArchiveRecord> = self.archives().collect();
+        [&[Reading::of(&archives, self.options).to_string()], &self.options.rules[..]].concat().join(" ")
+    }
+
     /// Returns the step that verifies the archives again on the target machine. A restore from a damaged archive would
     /// delete more than it brings back.
-    fn verification(self) -> PlannedRestoreStep {
+    fn verification(self) -> Step {
         let mut command = "veritar verify".to_owned();
         let mut needs = Vec::new();
-        if !self.archives().all(veritar_steps::is_remote) {
+        if !self.archives().all(crate::is_remote) {
             needs.push("the archives on this machine; if their paths differ, run `veritar audit` there".to_owned());
         }
         for (option, file) in self.secrets() {
@@ -236,20 +199,21 @@ impl<'a> ClusterRestore<'a> {
             command += option;
             needs.push(format!("{file}, in the current directory, with mode 0600"));
         }
-        if self.archives().any(veritar_steps::is_unauthenticated) {
+        if self.archives().any(crate::is_unauthenticated) {
             command += " --allow-unauthenticated";
         }
+        command += &self.verdict_options();
         for archive in self.archives() {
             command += " ";
             command += &shell_quoted(&download::local_path(archive));
         }
-        PlannedRestoreStep {
+        Step {
             action: "Verify the archives where they will be restored".to_owned(),
             needs,
-            commands: vec![command],
+            commands: shell([command]),
             check: Some("the last line begins with PASS".to_owned()),
             is_read_only: true,
-            ..PlannedRestoreStep::default()
+            ..Step::default()
         }
     }
 
@@ -260,8 +224,8 @@ impl<'a> ClusterRestore<'a> {
 
         // If the audit knows the options that opened the archives, the restore uses the same ones.
         let known_options = self.archives().find_map(|archive| archive.opened_with.as_ref());
-        let needs_passphrase = self.archives().any(veritar_steps::needs_passphrase);
-        let needs_secret_key = self.archives().any(veritar_steps::needs_secret_key);
+        let needs_passphrase = self.archives().any(crate::needs_passphrase);
+        let needs_secret_key = self.archives().any(crate::needs_secret_key);
         let mut secrets = Vec::new();
 
         if let Some(options) = known_options {
@@ -287,7 +251,7 @@ impl<'a> ClusterRestore<'a> {
     fn secret_key_file(self) -> &'static str {
         if self.archives().any(archive::needs_age_identity) {
             "file `secret-key` with the age identity"
-        } else if self.ucp.into_iter().chain(self.dtr).any(veritar_steps::needs_secret_key) {
+        } else if self.ucp.into_iter().chain(self.dtr).any(crate::needs_secret_key) {
             "file `secret-key` with the OpenPGP key, also imported into gpg"
         } else {
             "file `secret-key` with the OpenPGP key"
@@ -295,7 +259,7 @@ impl<'a> ClusterRestore<'a> {
     }
 
     /// Returns a step that lists the data which none of the archives contains, or `None` if there is no such data.
-    fn not_archived(self) -> Option<PlannedRestoreStep> {
+    fn not_archived(self) -> Option<Step> {
         let mut needs = Vec::new();
         // A Swarm backup lacks only the unlock key, and the Swarm steps already ask for that.
         let may_lack_data =
@@ -308,7 +272,10 @@ impl<'a> ClusterRestore<'a> {
                 _ if line.data == interlock::COVERAGE => match self.interlock_configs() {
                     Some([]) => "the Swarm backup has none; if you used them, set them again by hand".to_owned(),
                     Some(_) => continue,
-                    None => format!("set them again by hand, from ~/{} if the Swarm had any", interlock::FILE),
+                    None => format!(
+                        "the last step applies ~/{}; without that file, set them again by hand",
+                        interlock::FILE
+                    ),
                 },
                 (Some(kind), _) if self.has(kind) => continue,
                 (Some(kind), _) => format!("in a backup of {}, which is not in this set", kind.title()),
@@ -320,10 +287,10 @@ impl<'a> ClusterRestore<'a> {
         if needs.is_empty() {
             return None;
         }
-        Some(PlannedRestoreStep {
+        Some(Step {
             action: "Restore the data that these archives do not contain".to_owned(),
             needs,
-            ..PlannedRestoreStep::default()
+            ..Step::default()
         })
     }
 }
@@ -339,7 +306,6 @@ mod tests {
     use veritar_history::document::Rule;
 
     use super::*;
-    use crate::part::PartStatus;
 
     #[test]
     fn placeholders_are_explained_for_mke_4() {
@@ -348,9 +314,8 @@ mod tests {
             rules: vec![Rule { id: "mke-4".to_owned(), product: "mke".to_owned(), ..Rule::default() }],
             ..ArchiveRecord::default()
         };
-        let part = Part { kind: PartKind::Ucp, status: PartStatus::Present, archive: Some(0) };
 
-        let steps = ClusterRestore::new(&[part], &[record], &RestoreTarget::default()).steps();
+        let steps = ClusterRestore::new(&[&record], &RestoreTarget::default(), &UserOptions::default()).steps();
         let download = steps.first().unwrap();
         assert!(download.needs.iter().any(|need| need.contains("STORAGE_ACCOUNT")), "{download:?}");
     }

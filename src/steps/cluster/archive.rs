@@ -8,9 +8,9 @@ use std::fmt;
 use veritar_core::{LayerFormat, Protection, shell_quoted};
 use veritar_history::PackagingLayer;
 use veritar_history::document::{ArchiveRecord, Layer};
-use veritar_steps::{accepted_findings, is_unauthenticated, needs_passphrase, needs_secret_key};
 
 use super::download;
+use crate::{accepted_findings, is_unauthenticated, needs_passphrase, needs_secret_key};
 
 /// Returns whether the secret key of the archive is an identity of age.
 pub(super) fn needs_age_identity(archive: &ArchiveRecord) -> bool {
@@ -147,7 +147,7 @@ pub(super) const FIND_ROOT: [&str; 2] = ["root=$(docker info --format '{{.Docker
 pub(super) fn extract(archive: &ArchiveRecord, member: &str, target: &RestorePath) -> String {
     let mut words = vec!["veritar extract".to_owned(), shell_quoted(&download::local_path(archive))];
     if !member.is_empty() {
-        words.push(shell_quoted(&veritar_steps::without_leading_dash(member)));
+        words.push(shell_quoted(&crate::without_leading_dash(member)));
     }
     words.push(format!("--to {target} --keep-privileges"));
     // An earlier step has checked the members' content. For a registry, that takes longer than extracting.

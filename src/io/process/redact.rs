@@ -16,13 +16,14 @@ const MIN_LINE_BYTES: usize = 4;
 
 /// Replaces secrets by [`REDACTED`].
 #[derive(Default)]
-pub(crate) struct Redactor {
+pub struct Redactor {
     /// The byte strings to search for. None of them contains a line break.
     patterns: Vec<Zeroizing<Vec<u8>>>,
 }
 
 impl Redactor {
-    pub(crate) fn new<'a>(secrets: impl Iterator<Item = &'a Secret>) -> Self {
+    /// Creates a redactor for these secrets.
+    pub fn new<'a>(secrets: impl Iterator<Item = &'a Secret>) -> Self {
         let mut patterns: Vec<Zeroizing<Vec<u8>>> = Vec::new();
         for secret in secrets {
             let is_break = |byte: &u8| matches!(byte, b'\n' | b'\r');
@@ -90,7 +91,7 @@ impl Redactor {
     }
 
     /// Returns `line` with [`REDACTED`] in place of secrets.
-    pub(crate) fn redact(&self, line: &[u8]) -> Vec<u8> {
+    pub fn redact(&self, line: &[u8]) -> Vec<u8> {
         let mut redacted = Vec::with_capacity(line.len());
         let mut position = 0;
         for (from, to) in self.ranges(line) {

@@ -25,7 +25,6 @@ pub struct CommandError {
 
 /// How a command failed.
 #[derive(Debug)]
-#[non_exhaustive]
 pub enum CommandFailure {
     /// The program does not exist.
     NotFound,

@@ -7,7 +7,6 @@ use super::CommandRun;
 
 /// A progress event. Its `Display` output is escaped and contains no secrets.
 #[derive(Debug)]
-#[non_exhaustive]
 pub enum CommandProgress<'a> {
     /// A command starts.
     Started {

@@ -6,7 +6,8 @@
 use veritar_core::shell_quoted;
 use veritar_history::document::ArchiveRecord;
 
-use super::{PlannedRestoreStep, archive, download};
+use super::{Step, archive, download};
+use crate::command::shell;
 
 // These are the identifiers of the rule sets that recognise the backups of the two products.
 const MKE: &str = "mke-4";
@@ -17,11 +18,12 @@ fn has_rules(record: &ArchiveRecord, id: &str) -> bool {
     record.rules.iter().any(|rules| rules.id == id)
 }
 
-pub(crate) fn is_successor(record: &ArchiveRecord) -> bool {
+/// Whether the archive is a backup of MKE 4 or MSR 4.
+pub fn is_successor(record: &ArchiveRecord) -> bool {
     [MKE, MSR, MSR_ON_KUBERNETES].iter().any(|id| has_rules(record, id))
 }
 
-pub(super) fn steps(record: &ArchiveRecord) -> Vec<PlannedRestoreStep> {
+pub(super) fn steps(record: &ArchiveRecord) -> Vec<Step> {
     if has_rules(record, MKE) {
         mke(record)
     } else if has_rules(record, MSR_ON_KUBERNETES) {
@@ -33,7 +35,7 @@ pub(super) fn steps(record: &ArchiveRecord) -> Vec<PlannedRestoreStep> {
     }
 }
 
-fn mke(record: &ArchiveRecord) -> Vec<PlannedRestoreStep> {
+fn mke(record: &ArchiveRecord) -> Vec<Step> {
     // A compressed or encrypted backup is first decoded into a plain tar file.
     let mut commands = Vec::new();
     let file = if record.layers.is_empty() {
@@ -47,7 +49,7 @@ fn mke(record: &ArchiveRecord) -> Vec<PlannedRestoreStep> {
 
     let check = "`kubectl get nodes` shows the machine as Ready; then add the others to the configuration, and run \
                  `mkectl apply`";
-    vec![PlannedRestoreStep {
+    vec![Step {
         action: "Restore MKE 4 on one machine, and let the others join".to_owned(),
         warning: Some("replaces the cluster on the machines in hosts.yaml"),
         needs: vec![
@@ -55,21 +57,21 @@ fn mke(record: &ArchiveRecord) -> Vec<PlannedRestoreStep> {
             "machines without MKE or k0s, and a hosts.yaml that lists one of them with the role controller+worker"
                 .to_owned(),
         ],
-        commands,
+        commands: shell(commands),
         check: Some(check.to_owned()),
-        ..PlannedRestoreStep::default()
+        ..Step::default()
     }]
 }
 
-fn velero(record: &ArchiveRecord) -> Vec<PlannedRestoreStep> {
-    vec![PlannedRestoreStep {
+fn velero(record: &ArchiveRecord) -> Vec<Step> {
+    vec![Step {
         action: "Restore MSR 4 with Velero".to_owned(),
         needs: vec!["a cluster with Velero, which uses the same bucket, and without the namespace of MSR".to_owned()],
-        commands: vec![format!("velero restore create --from-backup {}", shell_quoted(velero_name(record)))],
+        commands: shell([format!("velero restore create --from-backup {}", shell_quoted(velero_name(record)))]),
         check: Some(
             "an image can be pulled; if MSR is still read-only, as it was for the backup, turn that off".to_owned(),
         ),
-        ..PlannedRestoreStep::default()
+        ..Step::default()
     }]
 }
 
@@ -82,7 +84,7 @@ fn velero_name(record: &ArchiveRecord) -> &str {
 ///
 /// If the database was running during the backup, its directory is not a usable copy. It is moved aside, because
 /// loading the dump into it would mix the two states.
-fn harbor(record: &ArchiveRecord) -> Vec<PlannedRestoreStep> {
+fn harbor(record: &ArchiveRecord) -> Vec<Step> {
     let unpack = vec![
         "rm -rf /data.new".to_owned(),
         archive::extract(record, "", &archive::RestorePath::at("/data.new")),
@@ -91,28 +93,28 @@ fn harbor(record: &ArchiveRecord) -> Vec<PlannedRestoreStep> {
         r#"mv -T "${data%/secret/keys}" /data"#.to_owned(),
     ];
     let mut steps = vec![
-        PlannedRestoreStep {
+        Step {
             action: "Install the same version of MSR, with the harbor.yml of the backup, and stop it".to_owned(),
             needs: vec!["harbor-config-backup.tar.gz, or another copy of harbor.yml and its certificates".to_owned()],
-            commands: vec!["docker compose down".to_owned()],
-            ..PlannedRestoreStep::default()
+            commands: shell(["docker compose down".to_owned()]),
+            ..Step::default()
         },
-        PlannedRestoreStep {
+        Step {
             action: "Unpack the data to the `data_volume` of harbor.yml, assumed here to be /data".to_owned(),
             needs: vec!["no existing directory /data; move the one from the new installation elsewhere".to_owned()],
-            commands: unpack,
-            ..PlannedRestoreStep::default()
+            commands: shell(unpack),
+            ..Step::default()
         },
     ];
 
     if record.captured("state") != Some("shut-down") {
-        steps.push(PlannedRestoreStep {
+        steps.push(Step {
             action: "Restore the database from its dump".to_owned(),
             needs: vec![
                 "harbor-db-backup.sql of the same backup, decrypted, in the current directory; it may also be in /data"
                     .to_owned(),
             ],
-            commands: vec![
+            commands: shell([
                 "if test -e /data/database; then mv /data/database /data/database.running; fi".to_owned(),
                 // The database runs as user 999. If Docker created the directory, it would belong to root.
                 "install -d -o 999 -g 999 -m 700 /data/database".to_owned(),
@@ -120,18 +122,18 @@ fn harbor(record: &ArchiveRecord) -> Vec<PlannedRestoreStep> {
                 // While the database is initialised, a temporary server listens only on its socket.
                 "timeout 300 sh -c 'until docker exec harbor-db pg_isready -h 127.0.0.1; do sleep 1; done'".to_owned(),
                 "docker exec -i harbor-db psql -U postgres < harbor-db-backup.sql".to_owned(),
-            ],
+            ]),
             check: Some("the only errors say that something exists already: the role postgres, the database registry, or a table that Harbor creates in it".to_owned()),
-            ..PlannedRestoreStep::default()
+            ..Step::default()
         });
     }
-    steps.push(PlannedRestoreStep {
+    steps.push(Step {
         action: "Start MSR".to_owned(),
-        commands: vec!["docker compose up -d".to_owned()],
+        commands: shell(["docker compose up -d".to_owned()]),
         check: Some(
             "an image can be pulled; if MSR is still read-only, as it was for the backup, turn that off".to_owned(),
         ),
-        ..PlannedRestoreStep::default()
+        ..Step::default()
     });
     steps
 }

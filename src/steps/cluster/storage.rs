@@ -1,12 +1,13 @@
 //! Finds out where a registry kept its images, and builds the step that puts them back.
 
 use veritar_core::{human_bytes, human_duration, shell_quoted};
+use veritar_history::cluster::registry_origin::{archived_volume, is_storage};
 use veritar_history::document::ArchiveRecord;
-use veritar_steps::{is_remote, without_leading_dash};
 
 use super::archive::{self, RestorePath};
-use super::{ClusterRestore, PlannedRestoreStep};
-use crate::registry_origin::{archived_volume, is_storage};
+use super::{ClusterRestore, Step};
+use crate::command::shell;
+use crate::{is_remote, without_leading_dash};
 
 /// A share is mounted here while the images are unpacked. `/mnt` could hide the archives.
 const SHARE_MOUNT: &str = "/run/veritar-share";
@@ -63,7 +64,7 @@ impl<'a> Storage<'a> {
         Some(if is_local { Self::Volume(name.to_owned()) } else { Self::External(name) })
     }
 
-    pub(super) fn unpack(&self, images: &ArchiveRecord) -> PlannedRestoreStep {
+    pub(super) fn unpack(&self, images: &ArchiveRecord) -> Step {
         if is_in_bucket(images) {
             return provide_bucket(images);
         }
@@ -93,7 +94,7 @@ impl<'a> Storage<'a> {
                     format!("mount -t nfs -- {} {SHARE_MOUNT}", shell_quoted(&format!("{server}:{path}"))),
                     format!("trap 'umount {SHARE_MOUNT}' EXIT"),
                 ];
-                step.commands.splice(0..0, mount);
+                step.commands.splice(0..0, shell(mount));
                 step
             }
         }
@@ -123,7 +124,7 @@ pub(super) fn storage_member(images: &ArchiveRecord) -> &str {
 
 /// Returns the step that unpacks the directory `member` of the archive to `target`. The images come before the
 /// metadata, as in the manual, so that DTR finds them when it starts.
-pub(super) fn unpack_images(images: &ArchiveRecord, member: &str, target: &RestorePath) -> PlannedRestoreStep {
+pub(super) fn unpack_images(images: &ArchiveRecord, member: &str, target: &RestorePath) -> Step {
     /// Below this size, neither the disk space nor the time is worth mentioning.
     const LARGE_BYTES: u64 = 10_000_000_000;
     const BYTES_PER_SECOND: u64 = 200_000_000;
@@ -147,11 +148,11 @@ pub(super) fn unpack_images(images: &ArchiveRecord, member: &str, target: &Resto
             "these commands or `{tar}`; the manual's `-C /var/lib/docker/volumes` does not fit these paths"
         ));
     }
-    PlannedRestoreStep {
+    Step {
         action: "Unpack the images, on the node that will run the registry".to_owned(),
         needs,
-        commands: archive::unpack_member(images, member, target),
-        ..PlannedRestoreStep::default()
+        commands: shell(archive::unpack_member(images, member, target)),
+        ..Step::default()
     }
 }
 
@@ -159,17 +160,17 @@ pub(super) fn is_in_bucket(images: &ArchiveRecord) -> bool {
     is_storage(images) && is_remote(images)
 }
 
-fn provide_bucket(images: &ArchiveRecord) -> PlannedRestoreStep {
+fn provide_bucket(images: &ArchiveRecord) -> Step {
     let copy = "if this is a copy, and the registry's own storage is lost, copy it there with the provider's tools";
-    PlannedRestoreStep {
+    Step {
         action: format!("Make the images in {} available to the registry", images.source),
         needs: vec![copy.to_owned()],
-        ..PlannedRestoreStep::default()
+        ..Step::default()
     }
 }
 
 /// Returns the step that copies verified storage to the registry's directory `docker`, unless that is where it is.
-fn copy_images(images: &ArchiveRecord, docker: &RestorePath) -> PlannedRestoreStep {
+fn copy_images(images: &ArchiveRecord, docker: &RestorePath) -> Step {
     let (source, target) = (shell_quoted(&without_leading_dash(&images.source)), docker.with_suffix("/registry/v2"));
     let staging = target.with_suffix(".new");
     let mut commands = target.setup_commands();
@@ -184,5 +185,5 @@ fn copy_images(images: &ArchiveRecord, docker: &RestorePath) -> PlannedRestoreSt
         format!("mv -T {staging} {target}"),
     ]);
     let action = "Copy the images, on the node that will run the registry".to_owned();
-    PlannedRestoreStep { action, commands, ..PlannedRestoreStep::default() }
+    Step { action, commands: shell(commands), ..Step::default() }
 }

@@ -1,0 +1,103 @@
+//! Says what a restore of a series loses, and finds the best restore if no backup passes.
+
+use veritar_core::{human_duration, shell_quoted};
+use veritar_history::document::ArchiveRecord;
+use veritar_history::name_before_rejection;
+use veritar_steps::rescue;
+
+use super::{Backup, Condition, Series};
+use crate::options::AuditOptions;
+use crate::readiness::Readiness;
+use crate::record::{describe_flaws, offer_flawed};
+
+impl Series {
+    /// Returns the archives that the steps restore. If no backup passes, they are the newest chain without damage.
+    pub(super) fn best_chain(&self) -> Vec<&Backup> {
+        if !self.to_restore.is_empty() || self.is_of_cluster {
+            return self.restored().collect();
+        }
+        let is_restorable =
+            |link: &&Backup| !link.is_deleted && (link.condition == Condition::Intact || link.is_only_flawed);
+        let chains = || {
+            let chains = self.existing().rev().map(|backup| self.chain_to(Some(backup)));
+            chains.filter(|chain| chain.iter().all(is_restorable))
+        };
+        chains()
+            .find(|chain| chain.first().is_some_and(|first| !first.is_incremental))
+            .or_else(|| chains().next())
+            .unwrap_or_default()
+    }
+
+    /// Describes what a restore loses. Returns `None` if the series is ready, or if that cannot be said.
+    pub(crate) fn loss(&self, records: &[ArchiveRecord], options: &AuditOptions) -> Option<String> {
+        let chain = self.best_chain();
+        let Some((first, last)) = chain.first().zip(chain.last()) else {
+            return self.loss_without_steps(records, options);
+        };
+        if self.verdict == Readiness::Ready {
+            return None;
+        }
+        let mut text = format!("all changes after {}", last.time_text());
+        if let Some(lost) = self.lost_time(options.restore_time).filter(|lost| lost.as_mins() > 0) {
+            text += &format!(" (up to {})", human_duration(lost.as_secs()));
+        }
+        if let Some(loss) = self.unrestored_losses().find(|loss| loss.is_severe) {
+            text += &format!(", and those of {} after {}", loss.subject(), loss.last.time.strftime("%Y-%m-%d"));
+        }
+        if first.is_incremental {
+            text += &format!(", and the older files unless {} is a full backup", first.name());
+        }
+        let record = |backup: &Backup| records.get(backup.record?);
+        text.extend(chain.iter().rev().find_map(|link| describe_flaws(record(link)?)));
+        let mut newer = self.existing().rev().take_while(|backup| backup.path != last.path);
+        text.extend(newer.find_map(|backup| match name_before_rejection(&backup.path) {
+            None => offer_flawed(record(backup)?),
+            Some(_) => backup.is_only_flawed.then(|| {
+                format!(
+                    "; a newer backup is only flawed, and `veritar audit {}` has its steps",
+                    shell_quoted(&backup.path)
+                )
+            }),
+        }));
+        Some(text)
+    }
+
+    fn loss_without_steps(&self, records: &[ArchiveRecord], options: &AuditOptions) -> Option<String> {
+        if let Some(backup) = self.existing().rfind(|backup| !backup.bad_members.is_empty()) {
+            let members = match backup.bad_members.as_slice() {
+                [only] => only.clone(),
+                several => format!("{} members", several.len()),
+            };
+            let archive = shell_quoted(&backup.path);
+            return Some(format!(
+                "the content of {members}; `veritar extract {archive} --to DIRECTORY` returns the rest"
+            ));
+        }
+        if self.existing().any(|backup| matches!(backup.condition, Condition::Unchecked(_))) {
+            return None;
+        }
+        let how_to_save = |backup: &Backup| {
+            let unread = ArchiveRecord { source: backup.path.clone(), bytes: backup.bytes, ..ArchiveRecord::default() };
+            let record = backup.record.and_then(|index| records.get(index)).unwrap_or(&unread);
+            Some(format!("what cannot be saved from {}; {}", backup.name(), rescue(record, &options.series.repeated)?))
+        };
+        let mut failed: Vec<&Backup> =
+            self.existing().rev().filter(|backup| backup.condition != Condition::Intact).collect();
+        let largest = failed.iter().map(|backup| backup.bytes).max().unwrap_or_default();
+        // The newest backup comes first, unless it is smaller than another by more than a tenth.
+        failed.sort_by_key(|backup| backup.bytes < largest - largest / 10);
+        if let Some(mut text) = failed.into_iter().find_map(how_to_save) {
+            if self.existing().any(|backup| backup.is_incremental && backup.condition == Condition::Intact) {
+                text += "; the intact increments have the later changes, so extract each of them too";
+            }
+            return Some(text);
+        }
+        Some(match self.existing().rfind(|backup| backup.condition == Condition::Intact) {
+            Some(intact) => format!(
+                "all but the files in the intact archives; extract each, as with `veritar extract {} --to DIRECTORY`",
+                shell_quoted(&intact.path)
+            ),
+            None => "everything, because no backup can be restored".to_owned(),
+        })
+    }
+}
