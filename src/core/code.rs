@@ -175,10 +175,10 @@ codes! {
         "directory is in use",
         "A program is writing to the directory, so the files in it may be inconsistent with each other. Other findings in this report may also be caused by that program's changes.",
         "Stop the program, and verify the directory again. Alternatively, verify a backup of the directory.";
-    SOURCE_UNFINISHED = "source/unfinished", Damaged, Warning, Fail,
-        "backup failed while this archive was written",
-        "The report of `veritar backup` next to this file says that the run did not finish. The archive can look valid, and still lack data. It is never used to restore a cluster.",
-        "Use another backup. The report has the reason for the failure.";
+    SOURCE_REJECTED = "source/rejected", Damaged, Warning, Fail,
+        "archive was rejected when it was written",
+        "The report of `veritar backup` next to this file says that the run did not finish, or that data was damaged or missing. The archive can look valid all the same. It is not used to restore a cluster.",
+        "Use another backup. If the report shows that the failure does not matter, add `--severity source/rejected=info`.";
     SOURCE_NOT_RECORDED = "source/not-recorded", Unchecked, Info, Inconclusive,
         "no digest of this archive is recorded",
         "veritar found a receipt, checksum file or signature file, but that sidecar file does not list this archive. The archive was therefore not compared with a recorded digest.",

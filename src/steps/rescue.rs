@@ -24,8 +24,8 @@ fn errors(archive: &ArchiveRecord) -> impl Iterator<Item = &Finding> {
 /// Returns the codes of the errors of an archive that fails, but can be restored because it is only flawed or late.
 /// Returns `None` for any other archive.
 pub fn flaws(archive: &ArchiveRecord) -> Option<Vec<&'static Code>> {
-    let may_lack_data = archive.has_finding(&code::REFERENCE_MOSTLY_BROKEN)
-        || archive.has_finding(&code::SOURCE_UNFINISHED)
+    let may_lack_data = archive.has_problem(&code::REFERENCE_MOSTLY_BROKEN)
+        || archive.has_problem(&code::SOURCE_REJECTED)
         || (archive.rules.is_empty() && irregular_end(archive).is_some());
     if archive.verdict != Overall::Fail || archive.error.is_some() || may_lack_data {
         return None;

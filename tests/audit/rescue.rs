@@ -74,14 +74,16 @@ fn a_passing_backup_comes_first_and_a_newer_flawed_one_is_named() {
 fn a_rejected_archive_is_offered_unless_its_producer_failed_or_it_has_changed() {
     let out = run(&format!(
         r#"{METADATA}
-        back_up() {{ rm -f b/*; veritar backup command --to b --name dtr --unencrypted -- sh -c "cat made; exit $1" &> log || true; }}
+        back_up() {{ rm -f b/*; veritar backup command --to b --name dtr --unencrypted "${{@:2}}" -- sh -c "cat made; exit $1" &> log || true; }}
         pack made; back_up 2
         if veritar audit b/*.failed --parts dtr > report || grep '2.9.4 restore' report; then echo used; fi
-        grep -q source/unfinished report
+        grep -q source/rejected report
+        # Only the backup requires the optional tables.
+        back_up 0 --severity rule/missing=error; audit
         tag 4; pack made; back_up 2; audit; back_up 0; audit
         sed -i 's/"id":"1"/"id":"2"/' b/*.failed; audit"#
     ));
-    assert_eq!(out, "not ready, 0 restore\nnot ready, 1 restore\nnot ready, 0 restore\n");
+    assert_eq!(out, "not ready, 0 restore\nnot ready, 0 restore\nnot ready, 1 restore\nnot ready, 0 restore\n");
 }
 
 #[test]

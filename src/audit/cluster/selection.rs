@@ -79,7 +79,7 @@ impl<'a> Candidates<'a> {
         let candidate = |index: &usize| {
             let record = records.get(*index).filter(|record| !record.is_deleted)?;
             let status = match record.verdict {
-                Overall::Pass if record.has_finding(&code::SOURCE_UNFINISHED) => PartStatus::Damaged,
+                Overall::Pass if record.has_problem(&code::SOURCE_REJECTED) => PartStatus::Damaged,
                 Overall::Pass => PartStatus::Present,
                 Overall::Fail => PartStatus::Damaged,
                 Overall::Inconclusive | Overall::Error => PartStatus::Undecided,

@@ -129,7 +129,7 @@ impl BackupSet {
             archives.filter(|record| record.part() == Some(kind) && !record.is_deleted).collect();
         let name = |record: &ArchiveRecord| escaped_short(record.file_name().as_bytes());
         let has_passed =
-            |record: &ArchiveRecord| record.verdict == Overall::Pass && !record.has_finding(&code::SOURCE_UNFINISHED);
+            |record: &ArchiveRecord| record.verdict == Overall::Pass && !record.has_problem(&code::SOURCE_REJECTED);
         let is_unchecked = |record: &ArchiveRecord| matches!(record.verdict, Overall::Inconclusive | Overall::Error);
         // A restorable archive is only left out if it comes from another cluster.
         if let Some(other) = archives.iter().find(|record| has_passed(record) || flaws(record).is_some()) {

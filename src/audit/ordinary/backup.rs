@@ -163,7 +163,7 @@ fn bad_members(record: &ArchiveRecord) -> Option<Vec<String>> {
 /// Whether a rejected archive was written completely, and passes with the options of this audit.
 fn has_accepted_flaws(record: &ArchiveRecord) -> bool {
     let has_passed = record.verdict == Overall::Pass || record.lacks_only_rules();
-    has_passed && record.receipt.is_some() && !record.has_finding(&code::SOURCE_UNFINISHED)
+    has_passed && record.receipt.is_some() && !record.has_problem(&code::SOURCE_REJECTED)
 }
 
 fn doubt(record: &ArchiveRecord) -> Option<FindingKind> {

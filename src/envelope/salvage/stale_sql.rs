@@ -6,10 +6,11 @@ use memchr::memmem::find;
 use super::SalvageContext;
 
 /// For each kind of dump, a text in its header, and the start of its last comment or statement.
-const BOUNDARIES: [(&str, &str); 4] = [
+const BOUNDARIES: [(&str, &str); 5] = [
     ("-- PostgreSQL database cluster dump\n", "\n-- PostgreSQL database cluster dump complete"),
     ("-- PostgreSQL database dump\n", "\n-- PostgreSQL database dump complete"),
-    ("\n-- Server version", "\n-- Dump completed"),
+    ("-- MySQL dump ", "\n-- Dump completed"),
+    ("-- MariaDB dump ", "\n-- Dump completed"),
     ("\nBEGIN TRANSACTION;", "\nCOMMIT;"),
 ];
 

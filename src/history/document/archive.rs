@@ -128,9 +128,9 @@ pub struct ArchiveRecord {
 }
 
 impl ArchiveRecord {
-    /// Whether the archive has a finding with this code.
-    pub fn has_finding(&self, code: &Code) -> bool {
-        self.findings.iter().any(|finding| finding.code == code.id)
+    /// Whether the archive has an error or a warning with this code.
+    pub fn has_problem(&self, code: &Code) -> bool {
+        self.findings.iter().any(|finding| finding.code == code.id && finding.severity > Severity::Info)
     }
 
     /// Returns the errors and warnings, the most serious first.

@@ -46,7 +46,6 @@ pub(super) struct DumpContents {
     has_statement: bool,
     /// Whether a MySQL dump has the comment that introduces the rows of a table, even if no rows follow.
     has_data_part: bool,
-    /// Whether the database `mysql` is one of those in the dump.
     has_mysql_accounts: bool,
     /// Whether the dump has more than the statements that `sqlite3` writes for an empty database.
     has_content: bool,

@@ -54,8 +54,8 @@ pub struct Record {
     backup_time: Option<i64>,
     /// Whether the record is the receipt of an archive that `veritar backup command` has verified and published.
     is_of_published_output: bool,
-    /// Whether this is the report of a backup that failed before its archive was complete.
-    is_of_unfinished_run: bool,
+    /// Whether this is the report of a backup that did not finish, or was rejected for damaged or missing data.
+    reports_lost_data: bool,
 }
 
 #[derive(Clone)]
@@ -163,7 +163,7 @@ impl Record {
             is_sha256_assumed: false,
             backup_time: None,
             is_of_published_output: false,
-            is_of_unfinished_run: false,
+            reports_lost_data: false,
         }
     }
 
@@ -262,9 +262,8 @@ impl Record {
             RecordContent::Unreadable(reason) => self.unusable(reason),
         };
 
-        if self.is_of_unfinished_run {
-            findings
-                .push(file_finding(&code::SOURCE_UNFINISHED, format!("{with} says that the backup did not finish")));
+        if self.reports_lost_data {
+            findings.push(file_finding(&code::SOURCE_REJECTED, format!("{with} says that this backup failed")));
         }
 
         // The time in a receipt is only used if its digest matches. An equal size is too weak, because tar pads

@@ -2,6 +2,7 @@
 
 use serde_json::Value;
 use serde_json::error::Category;
+use veritar_core::code::Severity;
 use veritar_core::from_hex;
 use veritar_history::document::{Overall, Receipt, TOOL_NAME, parse_json};
 use veritar_history::name_before_rejection;
@@ -16,11 +17,12 @@ pub(super) fn parse(origin: &str, json: &[u8]) -> Record {
             let backup_time = if created > 0 { Some(created) } else { None };
             // The backup of any other product must match the rules of that product.
             let is_of_published_output = receipt.product == "command" && receipt.has_passed();
-            let is_of_unfinished_run = origin.strip_suffix(".json").and_then(name_before_rejection).is_some()
-                && receipt.verdict == Overall::Error;
+            let is_rejected = origin.strip_suffix(".json").and_then(name_before_rejection).is_some();
+            let is_unfinished = is_rejected && receipt.verdict == Overall::Error;
+            let reports_lost_data = is_unfinished || (is_rejected && has_lost_data(&receipt));
             let content =
-                if is_of_unfinished_run { RecordContent::None("the backup did not finish") } else { digests(&receipt) };
-            Record { backup_time, is_of_published_output, is_of_unfinished_run, ..Record::new(origin, content) }
+                if is_unfinished { RecordContent::None("the backup did not finish") } else { digests(&receipt) };
+            Record { backup_time, is_of_published_output, reports_lost_data, ..Record::new(origin, content) }
         }
         Err(error) if error.classify() == Category::Data && is_other_document(json) => {
             Record::new(origin, RecordContent::None("it is not a veritar receipt"))
@@ -61,6 +63,13 @@ fn digests(receipt: &Receipt) -> RecordContent {
         }
         (Err(name), _) | (_, Err(name)) => RecordContent::Unreadable(format!("damaged receipt: invalid {name} digest")),
     }
+}
+
+/// The backup may have had stricter rules than the present verification.
+fn has_lost_data(receipt: &Receipt) -> bool {
+    let archives = receipt.report.iter().flat_map(|report| &report.archives);
+    let mut findings = archives.flat_map(|archive| &archive.findings);
+    findings.any(|finding| finding.severity == Severity::Error && finding.kind().is_about_lost_data())
 }
 
 #[cfg(test)]
