@@ -10,6 +10,7 @@ use crate::cluster::BackupSet;
 use crate::cluster::Cluster;
 use crate::cluster::check_cluster;
 use crate::details::Details;
+use crate::observations::Observations;
 use crate::options::AuditOptions;
 use crate::ordinary::{AllSeries, SeriesAudit};
 use crate::readiness::Readiness;
@@ -61,7 +62,7 @@ impl Audit {
 
     /// Adds files and directories that could not be read. They might contain any archive, so the verdict can no longer
     /// be ready.
-    pub fn add_unread(&mut self, unread: impl IntoIterator<Item = String>) {
+    pub(crate) fn add_unread(&mut self, unread: impl IntoIterator<Item = String>) {
         self.unread.extend(unread);
         if !self.unread.is_empty() {
             self.verdict = self.verdict.max(Readiness::Undecided);
@@ -71,13 +72,18 @@ impl Audit {
 
 /// Audits the clusters and the other series of backups that `records` describe.
 pub fn audit(records: &[ArchiveRecord], options: &AuditOptions) -> Audit {
-    audit_with(records, options, &records)
+    audit_with(records, &Observations::default(), options, &records)
 }
 
 /// Like [`audit`], for summaries of records.
-pub fn audit_with(records: &[ArchiveRecord], options: &AuditOptions, details: &dyn Details) -> Audit {
+pub(crate) fn audit_with(
+    records: &[ArchiveRecord],
+    observed: &Observations,
+    options: &AuditOptions,
+    details: &dyn Details,
+) -> Audit {
     let censuses = &|index| details.census(index);
-    let all_series = AllSeries::new(records, options, censuses);
+    let all_series = AllSeries::new(records, observed, options, censuses);
     let (mut clusters, mut unassigned) = crate::cluster::clusters(records, options, all_series.not_clusters());
     let series = all_series.audit(!clusters.is_empty(), details);
 

@@ -4,11 +4,11 @@ use veritar_history::document::ArchiveRecord;
 use veritar_history::{Census, Essentials};
 
 /// Receives the path of a file, and its SHA-256 if the archive has its content.
-pub type ReceiveFile<'a> = &'a mut dyn FnMut(&[u8], Option<[u8; 32]>);
+pub(crate) type ReceiveFile<'a> = &'a mut dyn FnMut(&[u8], Option<[u8; 32]>);
 
 /// The facts that the summary of a record lacks. Each method takes the index of the record, and returns `None` if the
 /// fact is unknown.
-pub trait Details {
+pub(crate) trait Details {
     /// Returns the census.
     fn census(&self, index: usize) -> Option<Census>;
 

@@ -18,6 +18,7 @@
 //!
 //! | module | main items | job |
 //! |---|---|---|
+//! | `collection` | [`BackupCollection`] | Gathers the records, receipts and history of the backups in directories. |
 //! | `cluster` | [`BackupSet`] | Checks that the backups of a cluster fit together. |
 //! | `ordinary` | [`SeriesAudit`], [`Series`] | Checks the series that belong to no cluster. |
 //! | `results` | [`Results`], [`Catalog`] | Stores verdicts, the history of each path, and the members of archives. |
@@ -59,10 +60,13 @@
 mod alarms;
 mod assessment;
 mod cluster;
+mod collection;
 mod details;
 mod error;
 mod freshness;
 mod losses;
+mod members;
+mod observations;
 mod options;
 mod ordinary;
 mod packed;
@@ -75,28 +79,23 @@ mod render;
 mod results;
 
 pub use alarms::{CompanionDumps, is_alarming};
-pub use assessment::{Audit, audit, audit_with};
+pub use assessment::{Audit, audit};
 pub use cluster::BackupSet;
-pub use details::{Details, ReceiveFile};
+pub use collection::{AuditSources, AuditedBackups, BackupCollection, MemberLists};
 pub use error::AuditError;
 pub use freshness::Freshness;
-pub use options::{AuditOptions, SeriesOptions, SkippedFile};
-pub use ordinary::{COMPARED_BACKUPS, NewestChain, Series, SeriesAudit, dispensable_records, include_failed_backups};
+pub use members::HeldLists;
+pub use options::{AuditOptions, SeriesOptions};
+pub use ordinary::{NewestChain, Series, SeriesAudit, include_failed_backups};
 pub use packed::{PackedRecord, PackedRecords, summarize};
 pub use part::is_named_like_cluster_backup;
 pub use readiness::Readiness;
-pub use receipts::{
-    SeriesMember, add_receipts, ended_and_deleted, ended_and_rejected, in_series, read_receipts, without_rejected,
-    without_unrestorable,
-};
-pub use record::add_times;
+pub use receipts::{SeriesMember, in_series, read_receipts};
 pub use rehearsals::{Rehearsals, history_error, read_rehearsals};
 pub use render::{
     AuditTextOptions, RestoreStep, audit_document, audit_schema, write_audit, write_audit_with, write_audited_archives,
     write_restore_losses, write_restore_step,
 };
-pub use results::{
-    Catalog, CatalogEntry, GoneBackups, JOB_FILES, OverviewSettings, Partition, ReadSettings, Results, Role, Start,
-};
+pub use results::{Catalog, CatalogEntry, JOB_FILES, OverviewSettings, Partition, ReadSettings, Results, Role, Start};
 pub use veritar_history::cluster::{AuditedArchive, PartKind};
 pub use veritar_steps::{ClusterRestore, DtrPorts, RestoreTarget, Step, UserOptions, flaws, severity_options};

@@ -1,12 +1,10 @@
 //! Defines the options of an audit.
 
-use std::collections::BTreeSet;
 
 use jiff::{SignedDuration, Timestamp};
 use veritar_core::code::Code;
 use veritar_history::cluster::PartKind;
 use veritar_history::{Grouping, ItemChoices};
-use veritar_io::ArchivePath;
 use veritar_steps::UserOptions;
 use veritar_verify::SeverityOverrides;
 
@@ -90,38 +88,6 @@ pub struct SeriesOptions {
     pub incremental: Vec<String>,
     /// The names of the series and archives that are full backups, although their names or content suggest otherwise.
     pub full: Vec<String>,
-    /// The files that were found but not verified. Each may be what a failed backup has left.
-    pub skipped: Vec<SkippedFile>,
-    /// Whether the records include the deleted archives that earlier audits have seen.
-    pub has_history: bool,
-    /// The paths of the archives that are symbolic links.
-    pub links: BTreeSet<String>,
-    /// The files that the user has excluded. They still exist, so no skipped file has replaced them.
-    pub excluded: Vec<SkippedFile>,
-    /// The names of the deleted and the rejected archives whose series the user has ended.
-    pub ended: BTreeSet<String>,
     /// The options that the restore steps repeat.
     pub repeated: UserOptions,
-}
-
-/// A file that was not verified, because `veritar backup` has rejected it or because it does not look like a backup.
-#[derive(Debug, Clone)]
-pub struct SkippedFile {
-    /// The name of the file, spelled like the `source` of a record.
-    pub path: String,
-    /// When the file was last modified.
-    pub modified: Option<Timestamp>,
-    /// The size of the file.
-    pub bytes: u64,
-}
-
-impl SkippedFile {
-    /// Looks up the time and the size of a file.
-    pub fn at(path: &ArchivePath) -> Self {
-        Self {
-            path: path.name(),
-            modified: path.modified().and_then(|time| Timestamp::try_from(time).ok()),
-            bytes: path.bytes().unwrap_or_default(),
-        }
-    }
 }

@@ -124,12 +124,12 @@ impl PackedRecords {
     }
 
     /// Returns the census in the record at `index`.
-    pub fn census(&self, index: usize) -> Option<Census> {
+    pub(crate) fn census(&self, index: usize) -> Option<Census> {
         self.facts(index)?.census.map(|census| *census)
     }
 
     /// Returns the essential files in the record at `index`.
-    pub fn essentials(&self, index: usize) -> Option<Essentials> {
+    pub(crate) fn essentials(&self, index: usize) -> Option<Essentials> {
         self.facts(index)?.profile.map(|profile| profile.essentials)
     }
 

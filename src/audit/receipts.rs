@@ -16,7 +16,7 @@ use veritar_io::{ArchivePath, map_in_parallel};
 use veritar_steps::flaws;
 use veritar_verify::{RECORD_BYTES, sidecar_receipt};
 
-use crate::options::SkippedFile;
+use crate::observations::SkippedFile;
 
 /// The number of receipts to read in parallel, which hides the latency of object stores.
 const PARALLEL_REQUESTS: usize = 16;
@@ -108,8 +108,6 @@ fn parse_sidecar<T: DeserializeOwned>(archive: &ArchivePath, name: &str) -> Opti
 pub struct SeriesMember<'a> {
     /// The path of the archive.
     pub archive: &'a ArchivePath,
-    /// Whether the archive is empty or its size differs from that in its receipt.
-    pub is_damaged: bool,
     /// When the backup was made.
     pub time: Option<BackupTime>,
     /// The name of its series.
@@ -140,10 +138,7 @@ pub fn in_series<'a>(
 
     let member = |backup: DatedBackup, series: &str| {
         let archive = archives.get(backup.index)?;
-        let expected = files.get(backup.index)?.receipt.map(|receipt| receipt.bytes);
-        let is_damaged =
-            archive.bytes().is_some_and(|bytes| bytes == 0 || expected.is_some_and(|expected| expected != bytes));
-        Some(SeriesMember { archive, is_damaged, time: backup.time, series: series.to_owned() })
+        Some(SeriesMember { archive, time: backup.time, series: series.to_owned() })
     };
     let series = grouping.series(&files, Timestamp::now());
     let members = |series: BackupSeries| {
@@ -155,7 +150,7 @@ pub fn in_series<'a>(
 
 /// Returns the names of the deleted archives whose series the user has ended. Their receipts are gone, so they are
 /// recognised by their names, which have the host and the name of a series such as `command/HOST/NAME`.
-pub fn ended_and_deleted(records: &[ArchiveRecord]) -> BTreeSet<String> {
+pub(crate) fn ended_and_deleted(records: &[ArchiveRecord]) -> BTreeSet<String> {
     let mut by_directory = BTreeMap::<&str, SeriesDecisions>::new();
     let mut ended = BTreeSet::new();
     for record in records.iter().filter(|record| record.is_deleted) {
@@ -178,7 +173,7 @@ pub fn ended_and_deleted(records: &[ArchiveRecord]) -> BTreeSet<String> {
 }
 
 /// Returns the paths of the archives that `veritar backup` rejected before the user ended their series.
-pub fn ended_and_rejected(skipped: &[SkippedFile]) -> BTreeSet<String> {
+pub(crate) fn ended_and_rejected(skipped: &[SkippedFile]) -> BTreeSet<String> {
     let has_ended = |file: &SkippedFile| {
         let archive = ArchivePath::from_report_source(&file.path);
         let report: Receipt = parse_sidecar(&archive, &format!("{}.json", archive.file_name()?))?;
@@ -192,7 +187,7 @@ pub fn ended_and_rejected(skipped: &[SkippedFile]) -> BTreeSet<String> {
 ///
 /// `found` holds the paths that the search for archives returned. For an object store, such a path remembers the
 /// listing of its directory. Reusing it saves the request that asks whether a receipt exists.
-pub fn add_receipts(records: &mut [ArchiveRecord], found: &[ArchivePath]) {
+pub(crate) fn add_receipts(records: &mut [ArchiveRecord], found: &[ArchivePath]) {
     let found: BTreeMap<String, &ArchivePath> = found.iter().map(|path| (path.name(), path)).collect();
     let path = |record: &ArchiveRecord| match found.get(&record.source) {
         Some(&path) => path.clone(),
@@ -207,14 +202,14 @@ pub fn add_receipts(records: &mut [ArchiveRecord], found: &[ArchivePath]) {
 }
 
 /// Removes the archives that `veritar backup` rejected (`NAME.failed` or `NAME.failed.N`), unless the user named them.
-pub fn without_rejected(found: Vec<ArchivePath>, named: &[ArchivePath]) -> Vec<ArchivePath> {
+pub(crate) fn without_rejected(found: Vec<ArchivePath>, named: &[ArchivePath]) -> Vec<ArchivePath> {
     let is_rejected = |path: &ArchivePath| path.file_name().and_then(name_before_rejection).is_some();
     found.into_iter().filter(|path| named.contains(path) || !is_rejected(path)).collect()
 }
 
 /// Like [`without_rejected`], but keeps a rejected archive that was written completely if it is the best of its series:
 /// the newest that was published or is only flawed, or else the newest of all.
-pub fn without_unrestorable(mut found: Vec<ArchivePath>, named: &[ArchivePath]) -> Vec<ArchivePath> {
+pub(crate) fn without_unrestorable(mut found: Vec<ArchivePath>, named: &[ArchivePath]) -> Vec<ArchivePath> {
     let mut kept: BTreeSet<ArchivePath> = without_rejected(found.clone(), named).into_iter().collect();
     let mut restorable = kept.clone();
     let mut candidates: Vec<ArchivePath> = kept.iter().cloned().collect();

@@ -14,7 +14,7 @@ pub(crate) const DATED_BY_CONTENT: &str =
     "; its content or receipt states that time, although its name has a later date";
 
 /// Reads the dates in the names of the archives of clusters. One name alone may not show its order or its time zone.
-pub fn add_times(records: &mut [ArchiveRecord], options: &AuditOptions) {
+pub(crate) fn add_times(records: &mut [ArchiveRecord], options: &AuditOptions) {
     let mut parts: Vec<&mut ArchiveRecord> = records.iter_mut().filter(|record| record.part().is_some()).collect();
     let files: Vec<BackupFile<'_>> = parts.iter().map(|record| BackupFile::from(&**record)).collect();
     for backup in options.grouping.series(&files, options.restore_time).into_iter().flat_map(|series| series.backups) {

@@ -44,6 +44,7 @@ const LAYERS: &[(&str, &str, &[&str])] = &[
         "crate::",
         &[
             "part",
+            "observations",
             "options",
             "readiness",
             "alarms",

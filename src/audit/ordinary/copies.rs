@@ -8,6 +8,7 @@ use veritar_history::document::ArchiveRecord;
 use veritar_history::{Profile, date_in, words_of};
 
 use super::grouping::Group;
+use crate::observations::Observations;
 use crate::options::AuditOptions;
 
 /// A value that is equal for two files with the same bytes.
@@ -101,7 +102,7 @@ pub(super) fn aliases(groups: &[&Group<'_>], links: &BTreeSet<String>) -> BTreeM
 
 /// Exempts from `--max-age` each series that now and then backs up what another one backs up within that limit, such as
 /// a monthly copy or a backup before an upgrade. It is still audited by its own schedule, so it can hide nothing.
-pub(super) fn exempt_occasional(groups: &mut [Group<'_>], options: &AuditOptions) {
+pub(super) fn exempt_occasional(groups: &mut [Group<'_>], observed: &Observations, options: &AuditOptions) {
     let Some(max_age) = options.max_age else { return };
     let is_recent = |group: &&mut Group<'_>| {
         let newest = group.members.last().and_then(|newest| newest.end());
@@ -113,7 +114,7 @@ pub(super) fn exempt_occasional(groups: &mut [Group<'_>], options: &AuditOptions
     for group in overdue.into_iter().filter(|group| group.is_dated() && !group.is_declared) {
         let interval = group.shortest_interval();
         // Without a history, a single archive may be the last one of a stopped job that keeps no more.
-        let is_occasional = interval.map_or(options.series.has_history, |interval| interval > max_age);
+        let is_occasional = interval.map_or(observed.has_history, |interval| interval > max_age);
         let Some(own) = Source::of(group).filter(|_| is_occasional) else { continue };
         // A single copy may be all that a stopped mirror has.
         let is_repeated_copy = |other: &Source<'_>| interval.is_some() && own.is_copy_from(other);

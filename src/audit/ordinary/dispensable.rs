@@ -14,6 +14,7 @@ use super::backup::{self, Backup};
 use super::grouping::{self, Group};
 use super::{contents, trends};
 use crate::losses::{self, Censuses};
+use crate::observations::Observations;
 use crate::options::AuditOptions;
 
 /// This many of the newest backups of a series are kept, and as many intact ones.
@@ -26,8 +27,9 @@ const KEPT_LINKS: usize = 1000;
 const KEPT_TIME: SignedDuration = SignedDuration::from_hours(45 * 24);
 
 /// Returns the indexes among `candidates` of the records that no later audit needs. All candidates are deleted.
-pub fn dispensable_records(
+pub(crate) fn dispensable_records(
     records: &[ArchiveRecord],
+    observed: &Observations,
     candidates: &BTreeSet<usize>,
     options: &AuditOptions,
     censuses: &dyn Fn(usize) -> Option<Census>,
@@ -39,7 +41,9 @@ pub fn dispensable_records(
     let restore_time = options.restore_time.min(Timestamp::now());
     let options = &AuditOptions { restore_time, fail_on_warning: false, ..options.clone() };
     let mut uses_of_words = BTreeMap::<String, usize>::new();
-    records.iter().for_each(|record| *uses_of_words.entry(words_of(record.path())).or_default() += 1);
+    for record in records {
+        *uses_of_words.entry(words_of(record.path())).or_default() += 1;
+    }
     // A single archive shows no job. One that resembles others may belong to a series that `--group` defines, and that
     // of a cluster shows that the cluster has such a part.
     let is_alone = |index: &usize| {
@@ -48,7 +52,7 @@ pub fn dispensable_records(
     };
 
     let mut dispensable = BTreeSet::new();
-    for group in grouping::group(records, options, censuses) {
+    for group in grouping::group(records, observed, options, censuses) {
         match backup::oldest_first(&group, options).as_slice() {
             [only] if is_old(only, restore_time) => {
                 dispensable.extend(only.record.filter(|index| candidates.contains(index)).filter(is_alone));
@@ -81,13 +85,17 @@ fn dispensable_in(
     }
     // A deleted link still breaks its chain.
     for backup in backups.iter().rev().take_while(|backup| backup.is_incremental).take(KEPT_LINKS) {
-        backup.record.iter().for_each(|index| _ = dispensable.remove(index));
+        if let Some(index) = backup.record {
+            dispensable.remove(&index);
+        }
     }
     // A size that has collapsed never becomes the usual one, so the backups that show the usual size are kept.
     let newest_full = backups.iter().rposition(|backup| !backup.is_incremental && backup.content_bytes.is_some());
     if let Some(decline) = newest_full.and_then(|newest| trends::sizes(backups).declines.remove(&newest)) {
         let usual = backups.iter().take(decline.last_usual + 1).rev().take(KEPT_BACKUPS);
-        usual.filter_map(candidate).for_each(|index| _ = dispensable.remove(&index));
+        for index in usual.filter_map(candidate) {
+            dispensable.remove(&index);
+        }
     }
     if dispensable.is_empty() {
         return dispensable;

@@ -13,7 +13,7 @@ use veritar_history::{Grouping, intended_path, is_much_smaller, split_suffix, wo
 use veritar_io::ArchivePath;
 use veritar_verify::FoundArchives;
 
-use crate::options::SkippedFile;
+use crate::observations::SkippedFile;
 use crate::receipts::in_series;
 
 /// The suffixes of logs, listings, checksums, signatures and other files that only describe an archive.

@@ -13,8 +13,9 @@ use veritar_history::{
 };
 
 use super::failed_files::{NameKind, StoredArchive, replaced_archives};
-use super::{SkippedFile, joins, unread};
+use super::{joins, unread};
 use crate::losses::Censuses;
+use crate::observations::{Observations, SkippedFile};
 use crate::options::AuditOptions;
 
 /// The maximum length of [`Group::label`]. PostgreSQL allows 63 bytes for the name of a database that is derived from
@@ -42,6 +43,11 @@ impl<'a> File<'a> {
 
     pub(super) fn record(self) -> Option<&'a ArchiveRecord> {
         if let Self::Verified(_, record) = self { Some(record) } else { None }
+    }
+
+    /// Returns the index of the record.
+    pub(super) fn index(self) -> Option<usize> {
+        if let Self::Verified(index, _) = self { Some(index) } else { None }
     }
 
     pub(super) fn modified(self) -> Option<Timestamp> {
@@ -75,7 +81,7 @@ pub(super) struct Member<'a> {
 }
 
 /// The files of one series, oldest first.
-#[derive(Default)]
+#[derive(Clone, Default)]
 pub(super) struct Group<'a> {
     /// The name that reports show. It is unique within an audit.
     pub(super) name: String,
@@ -172,12 +178,13 @@ impl Member<'_> {
 /// Returns all series in the order of their names.
 pub(super) fn group<'a>(
     records: &'a [ArchiveRecord],
+    observed: &'a Observations,
     options: &'a AuditOptions,
     censuses: Censuses<'_>,
 ) -> Vec<Group<'a>> {
-    let skipped = &options.series.skipped;
+    let skipped = &observed.skipped;
     let mut existing: Vec<_> = records.iter().filter(|record| !record.is_deleted).map(StoredArchive::from).collect();
-    existing.extend(options.series.excluded.iter().map(StoredArchive::from));
+    existing.extend(observed.excluded.iter().map(StoredArchive::from));
     let replaced = replaced_archives(&existing, skipped);
     let is_backup =
         |file: &File<'_>| file.record().is_some() || file.is_rejected() || replaced.contains_key(file.path());

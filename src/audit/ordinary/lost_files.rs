@@ -19,7 +19,7 @@ use crate::details::Details;
 const MIN_STREAK: usize = 3;
 
 /// The members of this many of the newest backups are compared.
-pub const COMPARED_BACKUPS: usize = MIN_STREAK + 1;
+pub(crate) const COMPARED_BACKUPS: usize = MIN_STREAK + 1;
 
 /// A warning ends after this time and this many backups.
 const WARNING_TIME: SignedDuration = SignedDuration::from_hours(30 * 24);

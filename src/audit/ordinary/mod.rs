@@ -26,17 +26,19 @@ mod links;
 mod lost_files;
 mod last_resort;
 mod mounts;
+mod newest;
 mod runs;
 mod steps;
 mod trends;
 mod unread;
 
-pub use dispensable::dispensable_records;
+pub(crate) use dispensable::dispensable_records;
 pub use failed_files::include_failed_backups;
-pub use lost_files::COMPARED_BACKUPS;
-pub use steps::NewestChain;
+pub(crate) use lost_files::COMPARED_BACKUPS;
+pub(crate) use newest::ChainSearch;
+pub use newest::NewestChain;
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 
 use jiff::{SignedDuration, Timestamp};
 use veritar_core::Finding;
@@ -48,7 +50,8 @@ use veritar_history::{Loss, date_in};
 use crate::alarms::warns_of_loss;
 use crate::details::Details;
 use crate::losses::{Censuses, HiddenLoss};
-use crate::options::{AuditOptions, SkippedFile};
+use crate::observations::Observations;
+use crate::options::AuditOptions;
 use crate::readiness::Readiness;
 use cluster_signs::ClusterSign;
 use grouping::Group;
@@ -233,6 +236,7 @@ impl Series {
 /// All files of an audit, sorted into series. This includes the backups of clusters.
 pub(crate) struct AllSeries<'a> {
     records: &'a [ArchiveRecord],
+    observed: &'a Observations,
     options: &'a AuditOptions,
     groups: Vec<(Group<'a>, Option<ClusterSign>)>,
     /// The record indexes of the archives that the user has declared not to be the backups of a cluster.
@@ -240,14 +244,19 @@ pub(crate) struct AllSeries<'a> {
 }
 
 impl<'a> AllSeries<'a> {
-    pub(crate) fn new(records: &'a [ArchiveRecord], options: &'a AuditOptions, censuses: Censuses<'_>) -> Self {
+    pub(crate) fn new(
+        records: &'a [ArchiveRecord],
+        observed: &'a Observations,
+        options: &'a AuditOptions,
+        censuses: Censuses<'_>,
+    ) -> Self {
         let with_sign = |group| {
             let sign = cluster_signs::find(&group);
             (group, sign)
         };
         let mut groups: Vec<_> =
-            grouping::group(records, options, censuses).into_iter().flat_map(jobs::divide).collect();
-        copies::exempt_occasional(&mut groups, options);
+            grouping::group(records, observed, options, censuses).into_iter().flat_map(jobs::divide).collect();
+        copies::exempt_occasional(&mut groups, observed, options);
         let mut groups: Vec<_> = groups.into_iter().map(with_sign).collect();
         groups.sort_by(|(first, _), (second, _)| first.name.cmp(&second.name));
         let is_overruled = |group: &Group<'_>| options.series.not_clusters.iter().any(|name| group.is_meant_by(name));
@@ -264,7 +273,7 @@ impl<'a> AllSeries<'a> {
                 *sign = None;
             }
         }
-        Self { records, options, groups, not_clusters }
+        Self { records, observed, options, groups, not_clusters }
     }
 
     pub(crate) fn not_clusters(&self) -> &BTreeSet<usize> {
@@ -280,8 +289,7 @@ impl<'a> AllSeries<'a> {
             SeriesAudit { are_counted: options.series.counts_all || !expects_cluster, ..SeriesAudit::default() };
 
         let is_cluster_certain = self.groups.iter().any(|(_, sign)| matches!(sign, Some(ClusterSign::Proof(_))));
-        let audited = self.groups.iter().map(|(group, _)| group).filter(|group| self.why_left_out(group).is_none());
-        let aliases = copies::aliases(&audited.collect::<Vec<_>>(), &options.series.links);
+        let aliases = self.aliases();
         for (group, sign) in &self.groups {
             let is_in_cluster = |(index, record): (usize, &ArchiveRecord)| self.is_in_cluster(index, record);
             if !is_cluster_certain && group.records().any(is_in_cluster) {
@@ -293,7 +301,7 @@ impl<'a> AllSeries<'a> {
             let is_alias = group.records().any(|(index, _)| aliases.contains_key(&index));
             match self.why_left_out(group).or(is_alias.then_some("it is a link to another archive, or a copy of it")) {
                 Some(reason) => audit.left_out.push((group.name.clone(), reason)),
-                None => match checks::check_series(group, *sign, self.records, options, details) {
+                None => match checks::check_series(group, *sign, self.records, self.observed, options, details) {
                     Some(series) if group.is_unread && series.verdict == Readiness::Ready => {
                         audit.left_out.push((
                             series.name,
@@ -310,7 +318,7 @@ impl<'a> AllSeries<'a> {
         let files = self.groups.iter().flat_map(|(group, _)| &group.members).map(|member| member.file);
         let in_series: BTreeSet<&str> =
             files.filter(|file| file.record().is_none()).map(grouping::File::path).collect();
-        let skipped = options.series.skipped.iter().map(|file| &file.path);
+        let skipped = self.observed.skipped.iter().map(|file| &file.path);
         audit.other_files = skipped.filter(|path| !in_series.contains(path.as_str())).cloned().collect();
 
         let backups = audit.counted().iter().flat_map(|series| &series.backups);
@@ -328,6 +336,12 @@ impl<'a> AllSeries<'a> {
         let is_unused = |name: &&String| !self.groups.iter().any(|(group, _)| group.matches(name));
         audit.unknown_names.extend(options.series.incremental.iter().filter(is_unused).cloned());
         audit
+    }
+
+    /// Returns the record index of each link or copy that is no series of its own, with that of its original.
+    fn aliases(&self) -> BTreeMap<usize, usize> {
+        let audited = self.groups.iter().map(|(group, _)| group).filter(|group| self.why_left_out(group).is_none());
+        copies::aliases(&audited.collect::<Vec<_>>(), &self.observed.links)
     }
 
     fn is_in_cluster(&self, index: usize, record: &ArchiveRecord) -> bool {
@@ -353,7 +367,7 @@ impl<'a> AllSeries<'a> {
         let is_ended = |record: &ArchiveRecord| record.receipt.as_ref().is_some_and(|receipt| receipt.ended);
         let has_ended = match existing.peek() {
             Some(_) => existing.all(is_ended),
-            None => group.members.iter().all(|member| self.options.series.ended.contains(member.file.path())),
+            None => group.members.iter().all(|member| self.observed.ended.contains(member.file.path())),
         };
         has_ended.then_some("it was ended with `veritar series --end`")
     }

@@ -3,7 +3,7 @@
 use std::cmp::Reverse;
 use std::collections::BTreeMap;
 
-use veritar_core::{Finding, code, escaped_short};
+use veritar_core::escaped_short;
 use veritar_history::Loss;
 use veritar_history::document::{ArchiveRecord, Database, DumpScope};
 use veritar_steps::{DatabaseNames, SeriesRestore, Step};
@@ -12,29 +12,7 @@ use super::{Backup, Condition, Series};
 use crate::losses::last_archive;
 use crate::options::SeriesOptions;
 
-/// The archives that the newest backup of a series needs.
-#[derive(Debug)]
-pub struct NewestChain {
-    /// The record indexes, oldest first.
-    pub records: Vec<usize>,
-    /// Whether the first of them is incremental too.
-    pub lacks_full_backup: bool,
-    /// The findings about missing and damaged archives of the chain.
-    pub findings: Vec<Finding>,
-}
-
 impl Series {
-    /// Returns the chain that ends with the newest backup, even if it is broken.
-    pub fn newest_chain(&self) -> NewestChain {
-        let codes = [&code::AUDIT_CHAIN_GAP, &code::AUDIT_NEWEST_FAILED, &code::AUDIT_NEWEST_UNCHECKED];
-        let chain = self.chain_to(self.newest());
-        NewestChain {
-            records: chain.iter().filter_map(|backup| backup.record).collect(),
-            lacks_full_backup: chain.first().is_some_and(|first| first.is_incremental),
-            findings: self.findings.iter().filter(|finding| codes.contains(&finding.code)).cloned().collect(),
-        }
-    }
-
     /// Returns `last` and the backups that it builds on, oldest first.
     pub(super) fn chain_to<'s>(&'s self, last: Option<&'s Backup>) -> Vec<&'s Backup> {
         let mut chain: Vec<_> = std::iter::successors(last, |backup| self.backups.get(backup.predecessor?)).collect();

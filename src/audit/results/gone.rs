@@ -19,19 +19,19 @@ use crate::options::AuditOptions;
 
 /// The backups that are gone from the audited paths.
 #[derive(Default)]
-pub struct GoneBackups {
+pub(crate) struct GoneBackups {
     /// The backups, without their records.
-    pub backups: Vec<GoneBackup>,
+    pub(crate) backups: Vec<GoneBackup>,
     /// The parts of the results that could not be read, each with the reason. They may have the evidence of a loss.
-    pub unread: Vec<String>,
+    pub(crate) unread: Vec<String>,
     /// The time of the original of each existing archive that rotation has copied, by the name of that archive.
-    pub first_times: BTreeMap<String, Timestamp>,
+    pub(crate) first_times: BTreeMap<String, Timestamp>,
     /// The files that add nothing to the others.
     redundant: Vec<StoredFile>,
 }
 
 /// A backup that no longer exists.
-pub struct GoneBackup {
+pub(crate) struct GoneBackup {
     /// The trace whose record is used, with the files of all traces.
     trace: Trace,
     /// Whether a later backup had the same path.
@@ -40,7 +40,7 @@ pub struct GoneBackup {
 
 impl GoneBackup {
     /// Whether this version of veritar has written all files about the backup, and so may remove them.
-    pub fn can_be_forgotten(&self) -> bool {
+    pub(crate) fn can_be_forgotten(&self) -> bool {
         self.trace.files.iter().all(|file| *file != StoredFile::EarlierEntry)
     }
 }
@@ -87,7 +87,12 @@ enum Evidence {
 
 impl Results {
     /// Finds the backups that were below one of `paths`. Call this after each archive in `found` has got its result.
-    pub fn gone_backups(&self, paths: &[ArchivePath], found: &FoundArchives, options: &AuditOptions) -> GoneBackups {
+    pub(crate) fn gone_backups(
+        &self,
+        paths: &[ArchivePath],
+        found: &FoundArchives,
+        options: &AuditOptions,
+    ) -> GoneBackups {
         let scope = Scope::new(paths, found);
         let mut gone = GoneBackups::default();
         let seen = self.seen().clone();
@@ -188,7 +193,7 @@ impl Results {
     ///
     /// # Errors
     /// The census could not be read.
-    pub fn record_of(&self, backup: &GoneBackup) -> io::Result<ArchiveRecord> {
+    pub(crate) fn record_of(&self, backup: &GoneBackup) -> io::Result<ArchiveRecord> {
         let Trace { path, identity, record, .. } = &backup.trace;
         let json = lz4_flex::decompress_size_prepended(record).map_err(io::Error::other)?;
         let mut record: ArchiveRecord = serde_json::from_slice(&json)?;
@@ -209,7 +214,7 @@ impl Results {
 
     /// Removes the files about the `dispensable` backups, which are positions in `gone`, and all else that is of no use
     /// any more.
-    pub fn tidy(&self, gone: &GoneBackups, dispensable: &[usize], paths: &[ArchivePath], found: &FoundArchives) {
+    pub(crate) fn tidy(&self, gone: &GoneBackups, dispensable: &[usize], paths: &[ArchivePath], found: &FoundArchives) {
         // A trace is only redundant if the others were really stored and read.
         if self.has_failed_to_store() || !gone.unread.is_empty() {
             return;

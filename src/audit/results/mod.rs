@@ -47,7 +47,7 @@ use history::{History, Identity, Sighting};
 use storage::{FirstError, Presence, ResultStorage};
 
 pub use catalog::{Catalog, CatalogEntry, OverviewSettings};
-pub use gone::GoneBackups;
+pub(crate) use gone::GoneBackups;
 pub use inputs::{JOB_FILES, ReadSettings};
 pub use partition::Partition;
 

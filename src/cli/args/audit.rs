@@ -247,7 +247,7 @@ pub(crate) fn audit_options(args: &Audit, verifying: &VerifyOptions) -> Result<A
     options.series.counts_all = args.all_series;
     options.series.ignored = args.ignore_series.iter().filter(|name| !name.is_empty()).cloned().collect();
     options.series.not_clusters = args.not_cluster.iter().filter(|name| !name.is_empty()).cloned().collect();
-    options.series.has_history = args.results.is_some();
+
     args.levels.apply_to(&mut options);
     options.series.repeated = repeated_options(&args.checks, &args.reading, verifying);
     options.fail_on_warning = args.checks.fail_on == Some(FailOn::Warning);

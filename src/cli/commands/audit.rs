@@ -1,15 +1,13 @@
 //! `veritar audit`: verifies backups, and reports whether each series and each cluster can be restored from them.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeSet;
 use std::io;
-use std::path::Path;
 use std::sync::Arc;
 
 use jiff::Timestamp;
 use veritar_audit::{
-    Audit, AuditTextOptions, PackedRecord, PackedRecords, Readiness, Rehearsals, Results, Role, Series, SkippedFile,
-    add_receipts, add_times, audit_document, audit_with, dispensable_records, ended_and_deleted, ended_and_rejected,
-    summarize, without_unrestorable, write_audit, write_audit_with, write_audited_archives,
+    Audit, AuditSources, AuditTextOptions, AuditedBackups, BackupCollection, HeldLists, PackedRecords, Readiness,
+    Rehearsals, Results, Role, Series, audit_document, write_audit, write_audit_with, write_audited_archives,
 };
 use veritar_core::{KnownSecrets, escaped};
 use veritar_history::document::{ArchiveRecord, Finding, Overall, Unverified, reported_archives};
@@ -17,14 +15,14 @@ use veritar_io::ArchivePath;
 use veritar_report::{
     Claim, SigningKey, Summary, TextWriter, VerificationRun, write_html, write_json, write_json_pretty,
 };
-use veritar_verify::{FoundArchives, VerifyOptions};
+use veritar_verify::VerifyOptions;
 
 use crate::cli::args::audit::{Audit as AuditArgs, audit_options};
 use crate::cli::args::inputs::Inputs;
 use crate::cli::args::results::read_settings;
 use crate::cli::args::secrets::restore_options;
 use crate::cli::args::{VerdictFormat, options};
-use crate::cli::read::audit_members::{AuditDetails, HeldLists};
+
 use crate::cli::read::audit_run::{self, AuditAttempt, AuditRun};
 use crate::cli::read::search;
 use crate::cli::reports::{Reports, current_directory, pipeline_writer, write_evidence};
@@ -66,95 +64,48 @@ pub(crate) fn run(args: &AuditArgs) -> Result<Exit, CliError> {
         }
     }
 
-    let mut found = found.at(&args.paths);
-    auditing.series.skipped = skip_rejected(&mut found, &args.paths);
-    if !auditing.series.skipped.is_empty() {
-        auditing.series.excluded = found.excluded.iter().map(SkippedFile::at).collect();
-    }
-    let links = found.paths.iter().filter(|path| path.file().is_some_and(Path::is_symlink));
-    auditing.series.links = links.map(ArchivePath::name).collect();
-    search::report_excluded(&found, &args.reading.effort);
-    search::warn_if_empty(&found);
+    let mut collection = BackupCollection::new(&args.paths, found.at(&args.paths), auditing);
+    let found = collection.found();
+    search::report_excluded(found, &args.reading.effort);
+    search::warn_if_empty(found);
     let inputs = Inputs::of_audit(args, &found.paths);
-    let mut reports = Reports::new(&args.reports, &inputs)?;
+    let reports = Reports::new(&args.reports, &inputs)?;
     if found.paths.iter().any(audit_run::is_json) {
         check_use_of_json_reports(args, &reports)?;
     }
 
     let started = Timestamp::now();
-    let mut packed = PackedRecords::default();
-    let run = (!args.merge).then(|| prepare_run(args, &found, verifying, results.as_ref())).transpose()?;
-    let verified = verify(args, &found.paths, run.as_ref(), results.as_ref(), signals.as_ref(), &mut packed)?;
+    let run = (!args.merge).then(|| prepare_run(args, &collection, verifying, results.as_ref())).transpose()?;
+    let results = results.as_deref();
+    add_records(&mut collection, args, run.as_ref(), results, signals.as_ref())?;
     if let Some(signal) = signals.and_then(|signals| signals.received()) {
         return Ok(Exit::Signal(signal));
     }
-    let to_summary = |mut record: ArchiveRecord| {
-        rehearsals.add_to(&mut record);
-        summarize(record)
+
+    let members = &|archive: &ArchivePath| match &run {
+        Some(run) => run.members(archive),
+        None => results?.catalog()?.entry(archive)?.members_if_readable(&mut KnownSecrets::default()),
     };
-    let unpack_error = |error| CliError::InputOutput(format!("failed to unpack a result: {error}; please report this"));
-    let mut records = Vec::new();
-    for packed_record in verified {
-        let record = packed.push(packed_record).map_err(unpack_error)?;
-        records.push(to_summary(record));
-    }
-    add_receipts(&mut records, &found.paths);
-    let mut gone =
-        results.as_ref().map(|results| results.gone_backups(&args.paths, &found, &auditing)).unwrap_or_default();
-    for record in &mut records {
-        record.modified = gone.first_times.get(&record.source).copied().or(record.modified);
-    }
-    // The position in `gone` of each record that the results may forget, by its index.
-    let mut forgettable = BTreeMap::new();
-    if let Some(results) = &results {
-        for (position, backup) in gone.backups.iter().enumerate() {
-            let record = match results.record_of(backup) {
-                Ok(record) => record,
-                Err(error) => {
-                    gone.unread.push(format!("the stored result of a deleted archive: {error}"));
-                    continue;
-                }
-            };
-            let (reused_path, packed_record) = (record.reused_path.clone(), packed.pack(record));
-            let record = packed.push(packed_record).map_err(unpack_error)?;
-            forgettable.extend(backup.can_be_forgotten().then_some((records.len(), position)));
-            records.push(to_summary(ArchiveRecord { is_deleted: true, reused_path, ..record }));
-        }
-    }
     // By default, the restore steps name one file for each kind of secret. If there are several, the steps must name
     // them all, and must decrypt with veritar, because gpg accepts only one passphrase file.
-    if args.reading.keys.passphrase_file.len() > 1 || args.reading.keys.secret_key.len() > 1 {
-        let options = restore_options(&args.reading.keys);
-        records.iter_mut().for_each(|record| record.opened_with = Some(options.clone()));
-    }
+    let keys = &args.reading.keys;
+    let secret_options = (keys.passphrase_file.len() > 1 || keys.secret_key.len() > 1).then(|| restore_options(keys));
+    let sources = AuditSources { results, rehearsals: Some(&rehearsals), members: Some(members), secret_options };
+    report(args, collection.audit(&sources)?, results, reports, started)
+}
 
-    add_times(&mut records, &auditing);
-    auditing.series.ended = ended_and_deleted(&records);
-    auditing.series.ended.extend(ended_and_rejected(&auditing.series.skipped));
-    let archives: BTreeMap<String, &ArchivePath> = found.paths.iter().map(|path| (path.name(), path)).collect();
-    let members = &|name: &str| match &run {
-        Some(run) => run.members(archives.get(name)?),
-        None => {
-            results.as_ref()?.catalog()?.entry(archives.get(name)?)?.members_if_readable(&mut KnownSecrets::default())
-        }
-    };
-    let mut audit = audit_with(&records, &auditing, &AuditDetails { records: &records, packed: &packed, members });
-    let mut store_error = None;
-    if let Some(results) = &results {
-        let candidates = forgettable.keys().copied().collect();
-        let dispensable = dispensable_records(&records, &candidates, &auditing, &|index| packed.census(index));
-        let positions: Vec<usize> = dispensable.iter().filter_map(|index| forgettable.get(index).copied()).collect();
-        results.tidy(&gone, &positions, &args.paths, &found);
-        store_error = audit_run::warn_if_not_stored(results);
+/// Prints the warnings, writes the reports, and returns the exit code.
+fn report(
+    args: &AuditArgs,
+    audited: AuditedBackups,
+    results: Option<&Results>,
+    mut reports: Reports<'_>,
+    started: Timestamp,
+) -> Result<Exit, CliError> {
+    let AuditedBackups { mut audit, records, packed, found, unread_history, store_error } = audited;
+    if let Some(results) = results {
+        audit_run::warn_if_not_stored(results, store_error.as_ref());
     }
-    // A backup that is overwritten before it is in the history can hide a loss.
-    let is_store_full = matches!(store_error, Some(io::ErrorKind::StorageFull | io::ErrorKind::QuotaExceeded));
-    if is_store_full && audit.series.counted().iter().any(Series::may_be_overwritten) {
-        gone.unread.push("the history of overwritten backups, because the disk with the results is full".to_owned());
-    }
-    packed.unpack_selected(&audit, &mut records).map_err(unpack_error)?;
-    audit.add_unread(found.errors.iter().map(|(path, error)| format!("{path}: {error}")));
-    audit.add_unread(gone.unread.iter().cloned());
     // An empty name is accepted, because it comes from an unset variable in a script and excludes nothing.
     args.selection.check(|name| name.is_empty() || records.iter().any(|record| record.is_of(name)))?;
     for name in &audit.series.unknown_names {
@@ -162,13 +113,18 @@ pub(crate) fn run(args: &AuditArgs) -> Result<Exit, CliError> {
         output::print_warning(&format!("no series is named {name}; use a name that the report shows"));
     }
 
-    if let Some(results) = results.as_ref().filter(|_| args.wait.is_some()) {
+    if args.wait.is_some()
+        && let Some(results) = results
+    {
         let unread = records.iter().filter(|record| record.verdict == Overall::Error);
-        unread.filter_map(|record| archives.get(&record.source)).for_each(|archive| results.mark_reported(archive));
+        let unread: BTreeSet<&String> = unread.map(|record| &record.source).collect();
+        for archive in found.paths.iter().filter(|archive| unread.contains(&archive.name())) {
+            results.mark_reported(archive);
+        }
     }
 
     let is_quiet = args.reading.effort.quiet && reports.format == VerdictFormat::Text;
-    if let Some(results) = results.filter(|_| is_quiet) {
+    if is_quiet && let Some(results) = results {
         results.postpone_known_warnings(&mut audit, &args.paths);
     }
     let text = AuditTextOptions {
@@ -179,8 +135,9 @@ pub(crate) fn run(args: &AuditArgs) -> Result<Exit, CliError> {
     };
     let document = AuditReport { audit: &audit, records: &records, packed: &packed, started, text };
     let mut errors: Vec<_> = found.errors.iter().map(|(path, error)| audit_run::unreadable(path, error)).collect();
-    let unread_history = |unread| CliError::InputOutput(format!("failed to read {unread}; it may show a loss"));
-    errors.extend(gone.unread.first().map(unread_history));
+    if let Some(unread) = unread_history.first() {
+        errors.push(CliError::InputOutput(format!("failed to read {unread}; it may show a loss")));
+    }
     // A retry may change the verdict, and the exit code for input and output errors is the one that asks for a retry.
     let verdict =
         if records.iter().any(may_change_on_retry) { Exit::InputOutput } else { Overall::from(audit.verdict).into() };
@@ -188,18 +145,6 @@ pub(crate) fn run(args: &AuditArgs) -> Result<Exit, CliError> {
         reports.print(|out| write_audit_with(out, &audit, &records, AuditTextOptions { is_quiet, ..text }));
     }
     Ok(reports.finish(verdict, is_quiet, errors, |out, format, key| document.write(out, format, key)))
-}
-
-/// Removes the archives that `veritar backup` has rejected from `found`. Returns these and the files that do not look
-/// like backups, because either can show that the last backup of a series has failed.
-fn skip_rejected(found: &mut FoundArchives, named: &[ArchivePath]) -> Vec<SkippedFile> {
-    let all = std::mem::take(&mut found.paths);
-    found.paths = without_unrestorable(all.clone(), named);
-
-    let kept: BTreeSet<&ArchivePath> = found.paths.iter().collect();
-    let rejected = all.into_iter().filter(|path| !kept.contains(path));
-    let others = found.other_files.iter().map(|name| ArchivePath::from_report_source(name));
-    rejected.chain(others).map(|path| SkippedFile::at(&path)).collect()
 }
 
 /// Rejects the options that cannot be used when the audit reads JSON reports instead of archives.
@@ -241,68 +186,52 @@ fn open_results(
 
 fn prepare_run(
     args: &AuditArgs,
-    found: &FoundArchives,
+    collection: &BackupCollection<'_>,
     options: VerifyOptions,
     results: Option<&Arc<Results>>,
 ) -> Result<Arc<AuditRun>, CliError> {
+    let found = collection.found();
     let from_stdin = found.paths.iter().any(ArchivePath::is_standard_input);
     let run = AuditRun::new(&args.reading, from_stdin, options, Arc::clone(found.exclusions()), results)?;
     let held_lists = match results {
         Some(_) => HeldLists::default(),
-        None => HeldLists::for_newest(&found.paths, &args.search.groups.grouping()),
+        None => collection.held_lists(),
     };
     Ok(Arc::new(run.comparing_files(args.items.choices().watched, held_lists)))
 }
 
-/// Obtains a result for each archive, by verifying it or from stored results and JSON reports. The results are packed
-/// to save memory.
-fn verify(
+/// Obtains a record for each archive, by verifying it or from stored results and JSON reports.
+fn add_records(
+    collection: &mut BackupCollection<'_>,
     args: &AuditArgs,
-    paths: &[ArchivePath],
     run: Option<&Arc<AuditRun>>,
-    results: Option<&Arc<Results>>,
+    results: Option<&Results>,
     signals: Option<&Signals>,
-    packed: &mut PackedRecords,
-) -> Result<Vec<PackedRecord>, CliError> {
-    let (reports, archives): (Vec<ArchivePath>, Vec<ArchivePath>) = paths.iter().cloned().partition(audit_run::is_json);
-    let mut reported = BTreeMap::new();
-    for report in reports {
-        for archive in archives_in(&report)? {
-            keep_worse(&mut reported, archive, packed);
+) -> Result<(), CliError> {
+    let (mut positions, mut archives) = (Vec::new(), Vec::new());
+    for (position, path) in collection.found().paths.clone().into_iter().enumerate() {
+        if audit_run::is_json(&path) {
+            for record in archives_in(&path)? {
+                collection.add_reported(record);
+            }
+        } else {
+            positions.push(position);
+            archives.push(path);
         }
     }
 
-    let mut audited: Vec<Option<PackedRecord>> = archives.iter().map(|_| None).collect();
     if let Some(run) = run {
         run.verify(&archives, &args.reading.effort, signals, |index, attempt| {
-            if let AuditAttempt::Verified(report) | AuditAttempt::Known(report) = attempt
-                && let Some(slot) = audited.get_mut(index)
-            {
-                *slot = Some(packed.pack(report));
+            if let AuditAttempt::Verified(record) | AuditAttempt::Known(record) = attempt {
+                collection.add(positions[index], record);
             }
         });
     } else if let Some(results) = results {
-        audited = results.reports(&archives).map(|report| Some(packed.pack(report))).collect();
+        for (position, record) in positions.into_iter().zip(results.reports(&archives)) {
+            collection.add(position, record);
+        }
     }
-
-    // A result for the archive itself replaces an earlier report about it.
-    for archive in &archives {
-        reported.remove(&archive.absolute_name());
-    }
-    Ok(audited.into_iter().flatten().chain(reported.into_values().map(|(_, record)| record)).collect())
-}
-
-/// Adds an archive from a JSON report. If several reports cover the same archive, the worst verdict is kept.
-fn keep_worse(reported: &mut BTreeMap<String, (u8, PackedRecord)>, archive: ArchiveRecord, packed: &mut PackedRecords) {
-    let rank = match archive.verdict {
-        Overall::Pass => 0,
-        Overall::Inconclusive | Overall::Error => 1,
-        Overall::Fail => 2,
-    };
-    let path = ArchivePath::from_report_source(&archive.source).absolute_name();
-    if reported.get(&path).is_none_or(|(known, _)| *known < rank) {
-        reported.insert(path, (rank, packed.pack(archive)));
-    }
+    Ok(())
 }
 
 /// Reads the archives in a JSON report of `veritar verify`.

@@ -7,13 +7,12 @@ use std::ops::ControlFlow;
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
-use veritar_audit::{AuditedArchive as _, CatalogEntry, OverviewSettings, Partition, Results, Start};
+use veritar_audit::{AuditedArchive as _, CatalogEntry, HeldLists, OverviewSettings, Partition, Results, Start};
 use veritar_history::document::{ArchiveRecord, Overall, Unverified};
 use veritar_io::ArchivePath;
 use veritar_report::{ArchiveReport, Summary, archive_record};
 use veritar_verify::{Exclusions, FoundArchives, Progress, StoredList, SurveyRequest, VerifyOptions};
 
-use super::audit_members::HeldLists;
 use super::batch::{Batch, for_each_archive};
 use super::search;
 use crate::cli::args::audit::Audit;
@@ -196,17 +195,15 @@ impl AuditRun {
     }
 }
 
-/// Warns if a result or a list of members could not be stored. Returns the kind of the error for a result.
-pub(crate) fn warn_if_not_stored(results: &Results) -> Option<std::io::ErrorKind> {
-    let error = results.take_error();
-    if let Some(error) = &error {
+/// Warns if a result could not be stored because of `error`, or if a list of members could not be stored.
+pub(crate) fn warn_if_not_stored(results: &Results, error: Option<&std::io::Error>) {
+    if let Some(error) = error {
         output::print_warning(&format!(
             "failed to store a result: {error}; the next run reads the archive again, and the history may lack it"
         ));
     } else if let Some(error) = results.catalog().and_then(|catalog| catalog.take_error()) {
         output::print_warning(&format!("failed to store the members of an archive: {error}; a search has to read it"));
     }
-    error.map(|error| error.kind())
 }
 
 fn is_stopped(signals: Option<&Signals>) -> bool {
@@ -294,7 +291,7 @@ pub(crate) fn run_partition(
         }
     }
 
-    warn_if_not_stored(results);
+    warn_if_not_stored(results, results.take_error().as_ref());
     search::report_excluded(&found, &args.reading.effort);
     search::warn_if_empty(&found);
     let errors: Vec<CliError> = found.errors.iter().map(|(path, error)| unreadable(path, error)).collect();

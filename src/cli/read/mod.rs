@@ -1,7 +1,6 @@
 //! Finds and reads archives on behalf of the commands.
 
 pub(crate) mod archive_files;
-pub(crate) mod audit_members;
 pub(crate) mod audit_run;
 pub(crate) mod batch;
 pub(crate) mod cat_command;

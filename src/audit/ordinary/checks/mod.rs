@@ -25,6 +25,7 @@ use super::trends::{self, Decline, PERCENT};
 use super::{Series, contents, frozen, lost_files, mounts};
 use crate::details::Details;
 use crate::losses;
+use crate::observations::Observations;
 use crate::options::AuditOptions;
 use crate::readiness::Readiness;
 use crate::readiness::{MAX_REPEATED, repeated};
@@ -49,13 +50,14 @@ pub(super) fn check_series(
     group: &Group<'_>,
     sign: Option<ClusterSign>,
     records: &[ArchiveRecord],
+    observed: &Observations,
     options: &AuditOptions,
     details: &dyn Details,
 ) -> Option<Series> {
     let censuses = &|index| details.census(index);
     let backups = backup::oldest_first(group, options);
     let schedule = Schedule::of(backups.iter().map(Backup::position).collect(), options.restore_time);
-    let mut checks = Checks::new(group, &backups, schedule.as_ref(), records, options);
+    let mut checks = Checks::new(group, &backups, schedule.as_ref(), records, observed, options);
 
     let evidence = match backups.iter().enumerate().rfind(|(_, backup)| !backup.is_deleted) {
         Some((_, newest)) if group.is_unread => {
@@ -162,6 +164,7 @@ impl<'a> Checks<'a> {
         backups: &'a [Backup],
         schedule: Option<&'a Schedule>,
         records: &'a [ArchiveRecord],
+        observed: &Observations,
         options: &'a AuditOptions,
     ) -> Self {
         let sizes = trends::sizes(backups);
@@ -171,7 +174,7 @@ impl<'a> Checks<'a> {
             name: &group.name,
             has_times_of_copy: group.has_times_of_copy,
             stated_max_age: options.max_age.filter(|_| !group.follows_own_schedule),
-            gaps: chain_gaps::find(backups, records, options.series.has_history),
+            gaps: chain_gaps::find(backups, records, observed.has_history),
             backups,
             schedule,
             records,

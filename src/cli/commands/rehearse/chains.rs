@@ -1,90 +1,64 @@
 //! Verifies each backup that is rehearsed, together with the archives that it builds on.
 
+use std::collections::BTreeMap;
 use std::sync::Arc;
 
-use veritar_audit::{AuditOptions, NewestChain, add_receipts, audit, is_named_like_cluster_backup};
-use veritar_core::Finding;
+use veritar_audit::{BackupCollection, NewestChain, is_named_like_cluster_backup};
 use veritar_history::document::ArchiveRecord;
 use veritar_io::ArchivePath;
 use veritar_report::{ArchiveReport, archive_record};
-use veritar_verify::{Progress, VerifyOptions};
+use veritar_verify::Progress;
 
 use crate::cli::read::batch::{Batch, Verified};
 use crate::cli::read::restorable::accepting_unknown_products;
+use crate::cli::terminal::output;
 use crate::cli::terminal::progress::{Bar, BatchProgress};
 
-/// An archive to rehearse.
-pub(super) struct Chosen {
-    pub(super) path: ArchivePath,
-    /// The earlier archives of its series, oldest first. An archive that the user has named stands alone.
-    pub(super) earlier: Option<Vec<ArchivePath>>,
+/// The backups to rehearse. The chains refer to the other fields by the positions of their archives.
+pub(super) struct Chains<'a> {
+    pub(super) newest: Vec<NewestChain>,
+    pub(super) paths: &'a [ArchivePath],
+    pub(super) records: Vec<ArchiveRecord>,
+    pub(super) verified: BTreeMap<usize, Verified>,
 }
 
-/// A backup with the archives that it builds on.
-pub(super) struct Chain {
-    /// The archives, oldest first.
-    pub(super) links: Vec<Link>,
-    /// The findings of an audit about missing and damaged links.
-    pub(super) findings: Vec<Finding>,
-}
+impl<'a> Chains<'a> {
+    pub(super) fn read(collection: &'a BackupCollection<'_>, batch: &mut Batch, shows_progress: bool) -> Self {
+        let paths = &collection.found().paths;
+        let as_typed = batch.options.clone();
+        batch.survey.profile = Some(Vec::new());
 
-pub(super) struct Link {
-    pub(super) path: ArchivePath,
-    pub(super) verified: Verified,
-    pub(super) record: ArchiveRecord,
-}
+        let mut verified = BTreeMap::new();
+        let (newest, records) = collection.newest_chains(&mut |position| {
+            let path = &paths[position];
+            batch.options = match is_named_like_cluster_backup(&path.name()) {
+                true => as_typed.clone(),
+                false => accepting_unknown_products(&as_typed),
+            };
+            let progress = Arc::new(Progress::of_bytes(path.bytes()));
+            let _bar = Bar::start(shows_progress, &path.name(), &BatchProgress::of(&progress));
+            let result = batch.verify_one(path, None, as_typed.read.threads, &progress);
+            record_of(path, verified.entry(position).or_insert(result))
+        });
 
-pub(super) struct ChainReader<'a> {
-    pub(super) batch: &'a mut Batch,
-    pub(super) as_typed: VerifyOptions,
-    pub(super) auditing: AuditOptions,
-    pub(super) shows_progress: bool,
-}
-
-impl ChainReader<'_> {
-    /// Reads earlier archives only until an audit of those read so far finds the full backup.
-    pub(super) fn read(&mut self, chosen: &Chosen) -> Chain {
-        let mut links = vec![self.verify(&chosen.path)];
-        let is_incremental = |chain: &NewestChain| chain.lacks_full_backup;
-        let Some((earlier, mut chain)) = chosen.earlier.as_ref().zip(self.audit(&links).filter(is_incremental)) else {
-            return Chain { links, findings: Vec::new() };
-        };
-        for path in earlier.iter().rev() {
-            links.push(self.verify(path));
-            chain = self.audit(&links).unwrap_or(chain);
-            if !chain.lacks_full_backup {
-                break;
+        for chain in &newest {
+            if let (Some(count), Some(last)) = (chain.chosen_by_file_time_among, chain.positions.last()) {
+                output::print_warning(&format!(
+                    "{} was chosen as the newest of {count} archives by its modification time, which copying may have \
+                     changed; to restore another archive, give its path",
+                    paths[*last]
+                ));
             }
         }
-
-        let mut read: Vec<Option<Link>> = links.into_iter().map(Some).collect();
-        let links = chain.records.iter().filter_map(|index| read.get_mut(*index)?.take()).collect();
-        Chain { links, findings: chain.findings }
+        Self { newest, paths, records, verified }
     }
+}
 
-    /// Returns the chain that ends with the first of the `links`. The backup of a cluster has none.
-    fn audit(&self, links: &[Link]) -> Option<NewestChain> {
-        let records: Vec<ArchiveRecord> = links.iter().map(|link| link.record.clone()).collect();
-        let series = audit(&records, &self.auditing).series.listed;
-        series.iter().map(|series| series.newest_chain()).find(|chain| chain.records.last() == Some(&0))
-    }
-
-    fn verify(&mut self, path: &ArchivePath) -> Link {
-        self.batch.options = match is_named_like_cluster_backup(&path.name()) {
-            true => self.as_typed.clone(),
-            false => accepting_unknown_products(&self.as_typed),
-        };
-        let progress = Arc::new(Progress::of_bytes(path.bytes()));
-        let _bar = Bar::start(self.shows_progress, &path.name(), &BatchProgress::of(&progress));
-        let verified = self.batch.verify_one(path, None, self.as_typed.read.threads, &progress);
-
-        let report = match verified.outcomes.as_deref() {
-            Ok([.., outcome]) => ArchiveReport::Outcome(Box::new(outcome.clone())),
-            Ok([]) => ArchiveReport::Unreadable { source: path.name(), message: "no archive was read".to_owned() },
-            Err(error) => ArchiveReport::Unreadable { source: path.name(), message: error.to_string() },
-        };
-        let mut record = archive_record(&report, None);
-        add_receipts(std::slice::from_mut(&mut record), std::slice::from_ref(path));
-        Link { path: path.clone(), verified, record }
-    }
+fn record_of(path: &ArchivePath, verified: &Verified) -> ArchiveRecord {
+    let report = match verified.outcomes.as_deref() {
+        Ok([.., outcome]) => ArchiveReport::Outcome(Box::new(outcome.clone())),
+        Ok([]) => ArchiveReport::Unreadable { source: path.name(), message: "no archive was read".to_owned() },
+        Err(error) => ArchiveReport::Unreadable { source: path.name(), message: error.to_string() },
+    };
+    archive_record(&report, None)
 }

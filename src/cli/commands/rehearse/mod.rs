@@ -12,11 +12,10 @@ use std::time::Duration;
 use clap::{Args as ClapArgs, ValueHint};
 use jiff::Timestamp;
 use veritar_audit::{
-    AuditOptions, history_error, in_series, include_failed_backups, is_alarming, read_rehearsals, without_rejected,
+    AuditOptions, BackupCollection, NewestChain, history_error, include_failed_backups, is_alarming, read_rehearsals,
 };
 use veritar_core::{code, escaped, escaped_path, human_duration};
 use veritar_history::document::Overall;
-use veritar_history::{Grouping, TimeSource};
 use veritar_io::ArchivePath;
 use veritar_rehearse::{
     Rehearsal, RehearsalOptions, RehearsalRun, VerifiedArchive, VerifiedBackup, WorkDir, rehearse_all,
@@ -30,14 +29,14 @@ use crate::cli::args::inputs::Inputs;
 use crate::cli::args::secrets::Secrets;
 use crate::cli::args::selection::{SelectionArgs, select_by_receipts};
 use crate::cli::args::{CheckArgs, GroupArgs, ReadArgs, ReportFormat, options, values};
-use crate::cli::read::batch::Batch;
+use crate::cli::read::batch::Verified;
 use crate::cli::read::inspect::report_findings;
 use crate::cli::read::restorable::{accepting_unknown_products, batch_of};
 use crate::cli::reports::report_file::ReportFile;
 use crate::cli::terminal::exit::{CliError, Exit};
 use crate::cli::terminal::output;
 use crate::cli::terminal::signals::Signals;
-use chains::{Chain, ChainReader, Chosen, Link};
+use chains::Chains;
 
 /// The number of earlier runs whose recovery times are shown.
 const SHOWN_RUNS: usize = 5;
@@ -123,11 +122,10 @@ const SUSPICIOUS_DURATION: Duration = Duration::from_hours(24);
 
 pub(crate) fn run(args: &RehearseArgs) -> Result<Exit, CliError> {
     options::check_archives(&args.archives)?;
-    let (chosen, empty_directories) = newest_archives(&args.archives, &args.selection, &args.groups.grouping())?;
     check_arguments(args)?;
     let verifying = options::verify_options(&args.checks, &args.reading, None)?;
-    let archives: Vec<ArchivePath> = chosen.iter().map(|chosen| chosen.path.clone()).collect();
-    let inputs = Inputs::new(&archives, &args.reading);
+    let collection = collect_backups(args, &verifying)?;
+    let inputs = Inputs::new(&collection.found().paths, &args.reading);
     let reports = args.report.iter().map(|typed| ReportFile::parse(typed, &inputs)).collect::<Result<Vec<_>, _>>()?;
     ReportFile::check_distinct(&reports)?;
     warn_if_unit_is_missing(args.max_duration);
@@ -139,9 +137,9 @@ pub(crate) fn run(args: &RehearseArgs) -> Result<Exit, CliError> {
 
     let started = Timestamp::now();
     clean_up(&work_parent)?;
-    let mut batch = batch_of(archives, verifying, secrets);
+    let mut batch = batch_of(Vec::new(), verifying, secrets);
     // During the verification, a signal may end the program at once, because there is nothing to clean up yet.
-    let chains = verify_all(args, &chosen, &mut batch);
+    let chains = Chains::read(&collection, &mut batch, args.reading.effort.shows_progress());
     let signals = Signals::register()?;
     let options = RehearsalOptions {
         work_parent,
@@ -155,13 +153,15 @@ pub(crate) fn run(args: &RehearseArgs) -> Result<Exit, CliError> {
         max_duration: args.max_duration,
         stop: Arc::clone(&signals.stop),
     };
-    let mut rehearsals = rehearse_all(chains.iter().map(verified_backup).collect(), &options, &mut &batch.secrets);
+    let backups = chains.newest.iter().map(|chain| verified_backup(chain, &chains)).collect();
+    let mut rehearsals = rehearse_all(backups, &options, &mut &batch.secrets);
     if let Some(signal) = signals.received() {
         output::print_error("cancelled; the restored data was deleted");
         return Ok(Exit::Signal(signal));
     }
 
-    for directory in empty_directories {
+    let unused = if rehearsals.is_empty() { &args.archives } else { &collection.found().empty_directories };
+    for directory in unused {
         let mut rehearsal = Rehearsal::new(&directory.name(), "empty folder");
         rehearsal.add(&code::REHEARSE_UNSUPPORTED, empty_directory(&directory.name()));
         rehearsals.push(rehearsal);
@@ -201,57 +201,25 @@ fn default_work_dir() -> PathBuf {
     }
 }
 
-/// Returns the archives to restore, and the named directories that contain no archive.
-fn newest_archives(
-    paths: &[ArchivePath],
-    selection: &SelectionArgs,
-    grouping: &Grouping,
-) -> Result<(Vec<Chosen>, Vec<ArchivePath>), CliError> {
-    let mut archives = Vec::new();
-    let mut empty_directories = Vec::new();
-    for path in paths {
-        if !path.is_directory() {
-            archives.push(Chosen { path: path.clone(), earlier: None });
-            continue;
-        }
-        let mut found = FoundArchives::default().at(std::slice::from_ref(path));
-        include_failed_backups(&mut found, grouping);
-        if let Some((path, error)) = found.errors.first() {
-            return Err(CliError::InputOutput(format!("failed to read {path}: {error}")));
-        }
-        empty_directories.extend(found.empty_directories);
-        let found = select_by_receipts(without_rejected(found.paths, paths), selection)?;
-        archives.extend(newest_of_each_series(&found, grouping));
-    }
-    Ok((archives, empty_directories))
-}
+/// Finds the selected archives in the named directories, and adds the named archives.
+fn collect_backups<'a>(args: &'a RehearseArgs, verifying: &VerifyOptions) -> Result<BackupCollection<'a>, CliError> {
+    let mut auditing = AuditOptions::at(Timestamp::now());
+    auditing.grouping = args.groups.grouping();
+    auditing.severities = verifying.severities.clone();
+    args.levels.apply_to(&mut auditing);
 
-/// Returns the newest archive of each series. If the size of that archive shows that it is damaged, older archives are
-/// added as well, up to the first one that may be intact.
-fn newest_of_each_series(archives: &[ArchivePath], grouping: &Grouping) -> Vec<Chosen> {
-    let mut newest = Vec::new();
-    for series in in_series(archives, grouping, |_| None) {
-        if series.len() > 1
-            && let Some(last) = series.last()
-            && last.time.is_none_or(|time| time.source == TimeSource::File)
-        {
-            output::print_warning(&format!(
-                "{} was chosen as the newest of {} archives by its modification time, which copying may have changed; \
-                 to restore another archive, give its path",
-                last.archive,
-                series.len()
-            ));
-        }
-        // The series is sorted from oldest to newest.
-        for (position, candidate) in series.iter().enumerate().rev() {
-            let earlier = series[..position].iter().map(|member| member.archive.clone()).collect();
-            newest.push(Chosen { path: candidate.archive.clone(), earlier: Some(earlier) });
-            if !candidate.is_damaged {
-                break;
-            }
-        }
+    let (directories, files): (Vec<_>, Vec<_>) = args.archives.iter().cloned().partition(ArchivePath::is_directory);
+    let mut found = FoundArchives::default().at(&directories);
+    include_failed_backups(&mut found, &auditing.grouping);
+    if let Some((path, error)) = found.errors.first() {
+        return Err(CliError::InputOutput(format!("failed to read {path}: {error}")));
     }
-    newest
+    if !directories.is_empty() {
+        found.paths = select_by_receipts(std::mem::take(&mut found.paths), &args.selection)?;
+    }
+    found.paths.retain(|path| !files.contains(path));
+    found.paths.extend(files);
+    Ok(BackupCollection::of_published(&args.archives, found, auditing))
 }
 
 /// Checks that the work directory exists, and removes the files that killed runs have left there.
@@ -272,27 +240,16 @@ fn clean_up(parent: &Path) -> Result<(), CliError> {
     Ok(())
 }
 
-fn verify_all(args: &RehearseArgs, chosen: &[Chosen], batch: &mut Batch) -> Vec<Chain> {
-    let mut auditing = AuditOptions::at(Timestamp::now());
-    auditing.grouping = args.groups.grouping();
-    auditing.severities = batch.options.severities.clone();
-    args.levels.apply_to(&mut auditing);
-    batch.survey.profile = Some(Vec::new());
-
-    let (as_typed, shows_progress) = (batch.options.clone(), args.reading.effort.shows_progress());
-    let mut reader = ChainReader { batch, as_typed, auditing, shows_progress };
-    chosen.iter().map(|chosen| reader.read(chosen)).collect()
-}
-
 /// Returns the backup to restore. The error is a finished rehearsal that explains why it cannot be restored.
-fn verified_backup(chain: &Chain) -> Result<VerifiedBackup<'_>, Box<Rehearsal>> {
-    let mut earlier = chain.links.iter().map(verified_archive).collect::<Result<Vec<_>, _>>()?;
+fn verified_backup<'a>(chain: &'a NewestChain, all: &'a Chains<'_>) -> Result<VerifiedBackup<'a>, Box<Rehearsal>> {
+    let links = chain.positions.iter().map(|position| verified_archive(&all.paths[*position], &all.verified[position]));
+    let mut earlier = links.collect::<Result<Vec<_>, _>>()?;
     let Some(newest) = earlier.pop() else { unreachable!("a chain ends with the chosen archive") };
-    let records = chain.links.iter().map(|link| &link.record).collect();
+    let records = chain.positions.iter().map(|position| &all.records[*position]).collect();
     Ok(VerifiedBackup { newest, earlier, records, findings: &chain.findings })
 }
 
-fn verified_archive(Link { path, verified, .. }: &Link) -> Result<VerifiedArchive<'_>, Box<Rehearsal>> {
+fn verified_archive<'a>(path: &'a ArchivePath, verified: &'a Verified) -> Result<VerifiedArchive<'a>, Box<Rehearsal>> {
     let name = path.name();
     let error = match &verified.outcomes {
         Ok(outcomes) if path.is_directory() && !(outcomes.iter().all(is_postgres_dump) && path.file().is_some()) => {

@@ -15,13 +15,13 @@ use std::collections::BTreeMap;
 use std::io;
 use std::ops::ControlFlow;
 use std::path::PathBuf;
+use std::sync::Arc;
 
 use clap::{Args as ClapArgs, ValueHint};
 use jiff::{SignedDuration, Timestamp};
 use veritar_audit::{
-    Audit, AuditOptions, AuditTextOptions, AuditedArchive as _, BackupSet, PartKind, Readiness, add_receipts,
-    add_times, audit, flaws, severity_options, without_unrestorable, write_audit_with, write_restore_losses,
-    write_restore_step,
+    Audit, AuditOptions, AuditSources, AuditTextOptions, AuditedArchive as _, BackupCollection, BackupSet, PartKind,
+    Readiness, flaws, severity_options, write_audit_with, write_restore_losses, write_restore_step,
 };
 use veritar_core::code::{self, Severity};
 use veritar_core::{escaped, escaped_message, escaped_path, shell_quoted};
@@ -288,35 +288,32 @@ fn audit_archives(args: &RestoreArgs) -> Result<(Audit, Vec<ArchiveRecord>), Cli
     audit_options.parts = args.parts.iter().copied().map(PartKind::from).collect();
     audit_options.clusters = args.cluster.iter().cloned().collect();
 
-    let found = FoundArchives::default().at(&args.paths);
+    // The paths must be absolute, because the commands of the steps run in the work directory.
+    let absolute = |path: &ArchivePath| match path.file().and_then(|file| std::path::absolute(file).ok()) {
+        Some(file) => ArchivePath::from(&*file),
+        None => path.clone(),
+    };
+    let paths: Vec<ArchivePath> = args.paths.iter().map(absolute).collect();
+    let found = FoundArchives::default().at(&paths);
     if let Some((path, error)) = found.errors.first() {
         return Err(audit_run::unreadable(path, error));
     }
     search::warn_if_empty(&found);
-    // The paths must be absolute, because the commands of the steps run in the work directory.
-    let absolute = |path: ArchivePath| match path.file().and_then(|file| std::path::absolute(file).ok()) {
-        Some(file) => ArchivePath::from(&*file),
-        None => path,
-    };
-    let found = without_unrestorable(found.paths, &args.paths);
-    let archives: Vec<ArchivePath> = found.into_iter().map(absolute).collect();
 
-    let mut records = vec![ArchiveRecord::default(); archives.len()];
-    let run = std::sync::Arc::new(AuditRun::new(&args.reading, false, verifying, std::sync::Arc::default(), None)?);
-    run.verify(&archives, &args.reading.effort, None, |index, attempt| {
-        if let AuditAttempt::Verified(report) = attempt
-            && let Some(record) = records.get_mut(index)
-        {
-            *record = report;
+    let run = Arc::new(AuditRun::new(&args.reading, false, verifying, Arc::default(), None)?);
+    let mut collection = BackupCollection::new(&paths, found, audit_options);
+    let archives = collection.found().paths.clone();
+    run.verify(&archives, &args.reading.effort, None, |position, attempt| {
+        if let AuditAttempt::Verified(record) = attempt {
+            collection.add(position, record);
         }
     });
-    add_receipts(&mut records, &archives);
-    add_times(&mut records, &audit_options);
+
     // The steps decrypt with the same secrets that have just opened the archives. They therefore use veritar, and
     // not gpg. gpg takes only one passphrase, exactly as it is in the file, and needs keys to be imported first.
-    let options = restore_options(&args.reading.keys);
-    records.iter_mut().for_each(|record| record.opened_with = Some(options.clone()));
-    Ok((audit(&records, &audit_options), records))
+    let secret_options = Some(restore_options(&args.reading.keys));
+    let audited = collection.audit(&AuditSources { secret_options, ..AuditSources::default() })?;
+    Ok((audited.audit, audited.records))
 }
 
 fn print_audit(audited: &Audit, records: &[ArchiveRecord]) {

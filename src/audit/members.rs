@@ -7,19 +7,22 @@ use std::ops::ControlFlow;
 use std::sync::atomic::{AtomicUsize, Ordering};
 use std::sync::{Arc, OnceLock};
 
-use veritar_audit::{COMPARED_BACKUPS, Details, PackedRecords, ReceiveFile};
 use veritar_core::{EntryKind, UsedSecret};
 use veritar_history::document::ArchiveRecord;
 use veritar_history::{BackupFile, Census, Essentials, Grouping};
 use veritar_io::ArchivePath;
 use veritar_verify::{ListTarget, ListedFile, PendingList, StoredList, StoredMember};
 
+use crate::details::{Details, ReceiveFile};
+use crate::ordinary::COMPARED_BACKUPS;
+use crate::packed::PackedRecords;
+
 /// All lists in memory take at most this much. That is enough for about three million members.
 const MAX_HELD_BYTES: usize = 128 << 20;
 
 /// The lists of the archives whose members an audit without stored results compares.
 #[derive(Default)]
-pub(crate) struct HeldLists(BTreeMap<String, HeldList>);
+pub struct HeldLists(BTreeMap<String, HeldList>);
 
 #[derive(Debug, Clone)]
 struct HeldList {
@@ -47,11 +50,13 @@ impl HeldLists {
         Self(newest.map(|backup| (names[backup.index].clone(), empty_list())).collect())
     }
 
-    pub(super) fn target(&self, archive: &ArchivePath) -> Option<Arc<dyn ListTarget>> {
+    /// Returns the place for the members of an archive, if they are compared.
+    pub fn target(&self, archive: &ArchivePath) -> Option<Arc<dyn ListTarget>> {
         Some(Arc::new(self.0.get(&archive.name())?.clone()))
     }
 
-    pub(super) fn members(&self, archive: &ArchivePath) -> Option<StoredList> {
+    /// Returns the members that were recorded there.
+    pub fn members(&self, archive: &ArchivePath) -> Option<StoredList> {
         let bytes = Arc::clone(self.0.get(&archive.name())?.published.get()?);
         Some(StoredList::new(archive.name(), ListedFile::default(), Box::new(Cursor::new(bytes))))
     }

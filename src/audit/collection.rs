@@ -1,0 +1,291 @@
+//! Collects the backups that a search has found, and everything else that decides which of them to restore.
+//!
+//! `audit`, `rehearse` and `restore` all start here, so they choose the same archives. The caller verifies the archives.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::io;
+use std::path::Path;
+
+use veritar_history::document::{ArchiveRecord, Overall, SecretOptions};
+use veritar_io::ArchivePath;
+use veritar_verify::{FoundArchives, StoredList};
+
+use crate::assessment::{Audit, audit_with};
+use crate::details::Details as _;
+use crate::error::AuditError;
+use crate::members::{AuditDetails, HeldLists};
+use crate::observations::{Observations, SkippedFile};
+use crate::options::AuditOptions;
+use crate::ordinary::{AllSeries, ChainSearch, NewestChain, Series, dispensable_records};
+use crate::packed::{PackedRecord, PackedRecords, summarize};
+use crate::receipts::{add_receipts, ended_and_deleted, ended_and_rejected, without_rejected, without_unrestorable};
+use crate::record::add_times;
+use crate::rehearsals::Rehearsals;
+use crate::results::{GoneBackups, Results};
+
+/// The backups at the paths that the user has named.
+pub struct BackupCollection<'a> {
+    named: &'a [ArchivePath],
+    found: FoundArchives,
+    options: AuditOptions,
+    observed: Observations,
+    packed: PackedRecords,
+    /// The records of the verified archives, by their positions in `found`.
+    verified: BTreeMap<usize, PackedRecord>,
+    /// The records from JSON reports and their verdicts, by the absolute names of their archives.
+    reported: BTreeMap<String, (Overall, PackedRecord)>,
+}
+
+/// Returns the members of an archive, if a verification has recorded them.
+pub type MemberLists<'a> = &'a dyn Fn(&ArchivePath) -> Option<StoredList>;
+
+/// What an audit uses besides the records of the existing archives.
+#[derive(Default)]
+pub struct AuditSources<'a> {
+    /// The results of earlier audits.
+    pub results: Option<&'a Results>,
+    /// The results of rehearsals.
+    pub rehearsals: Option<&'a Rehearsals>,
+    /// The members of the archives.
+    pub members: Option<MemberLists<'a>>,
+    /// The options with which the steps must decrypt the archives, if gpg could not do that.
+    pub secret_options: Option<SecretOptions>,
+}
+
+/// An audit, with the records that it refers to.
+pub struct AuditedBackups {
+    /// The result.
+    pub audit: Audit,
+    /// The record of each archive. It is complete for the archives that the audit selected, and a summary for others.
+    pub records: Vec<ArchiveRecord>,
+    /// The complete records.
+    pub packed: PackedRecords,
+    /// The result of the search.
+    pub found: FoundArchives,
+    /// The parts of the stored results that could not be read, each with the reason.
+    pub unread_history: Vec<String>,
+    /// The first failure to store a result.
+    pub store_error: Option<io::Error>,
+}
+
+impl<'a> BackupCollection<'a> {
+    /// Starts with what a search of the `named` paths has `found`.
+    pub fn new(named: &'a [ArchivePath], mut found: FoundArchives, options: AuditOptions) -> Self {
+        let skipped = skip_rejected(&mut found, named);
+        let excluded =
+            if skipped.is_empty() { Vec::new() } else { found.excluded.iter().map(SkippedFile::at).collect() };
+        let links = found.paths.iter().filter(|path| path.file().is_some_and(Path::is_symlink));
+        let links = links.map(ArchivePath::name).collect();
+        Self {
+            named,
+            found,
+            options,
+            observed: Observations { skipped, excluded, links, ..Observations::default() },
+            packed: PackedRecords::default(),
+            verified: BTreeMap::new(),
+            reported: BTreeMap::new(),
+        }
+    }
+
+    /// Like [`Self::new`], but only with the archives that `veritar backup` has not rejected.
+    pub fn of_published(named: &'a [ArchivePath], mut found: FoundArchives, options: AuditOptions) -> Self {
+        found.paths = without_rejected(std::mem::take(&mut found.paths), named);
+        Self::new(named, found, options)
+    }
+
+    /// Returns the result of the search. Its paths are the archives to verify.
+    pub fn found(&self) -> &FoundArchives {
+        &self.found
+    }
+
+    /// Returns room for the members that an audit without stored results compares.
+    pub fn held_lists(&self) -> HeldLists {
+        HeldLists::for_newest(&self.found.paths, &self.options.grouping)
+    }
+
+    /// Adds the record of the archive at this `position` among the found paths.
+    pub fn add(&mut self, position: usize, record: ArchiveRecord) {
+        self.verified.insert(position, self.packed.pack(record));
+    }
+
+    /// Adds a record from a JSON report. If several reports cover an archive, the worst verdict is kept.
+    pub fn add_reported(&mut self, record: ArchiveRecord) {
+        let rank = |verdict| match verdict {
+            Overall::Pass => 0,
+            Overall::Inconclusive | Overall::Error => 1,
+            Overall::Fail => 2,
+        };
+        let path = ArchivePath::from_report_source(&record.source).absolute_name();
+        if self.reported.get(&path).is_none_or(|(known, _)| rank(*known) < rank(record.verdict)) {
+            self.reported.insert(path, (record.verdict, self.packed.pack(record)));
+        }
+    }
+
+    /// Audits the records that were added, and lets the stored results forget what no later audit needs.
+    ///
+    /// # Errors
+    /// A record could not be unpacked, which is a defect of veritar.
+    pub fn audit(self, sources: &AuditSources<'_>) -> Result<AuditedBackups, AuditError> {
+        self.try_audit(sources)
+            .map_err(|error| AuditError::InputOutput(format!("failed to unpack a result: {error}; please report this")))
+    }
+
+    fn try_audit(mut self, sources: &AuditSources<'_>) -> io::Result<AuditedBackups> {
+        let mut records = self.existing_records(sources)?;
+        let mut gone = GoneBackups::default();
+        let mut forgettable = BTreeMap::new();
+        if let Some(results) = sources.results {
+            gone = results.gone_backups(self.named, &self.found, &self.options);
+            forgettable = self.add_history(&mut records, &mut gone, results, sources)?;
+        }
+        let Self { named, found, options, mut observed, packed, .. } = self;
+        add_times(&mut records, &options);
+        observed.ended = ended_and_deleted(&records);
+        observed.ended.extend(ended_and_rejected(&observed.skipped));
+
+        let archives: BTreeMap<String, &ArchivePath> = found.paths.iter().map(|path| (path.name(), path)).collect();
+        let members = &|name: &str| sources.members?(archives.get(name)?);
+        let details = AuditDetails { records: &records, packed: &packed, members };
+        let mut audit = audit_with(&records, &observed, &options, &details);
+
+        if let Some(results) = sources.results {
+            let candidates = forgettable.keys().copied().collect();
+            let dispensable =
+                dispensable_records(&records, &observed, &candidates, &options, &|index| packed.census(index));
+            let positions: Vec<usize> =
+                dispensable.iter().filter_map(|index| forgettable.get(index).copied()).collect();
+            results.tidy(&gone, &positions, named, &found);
+        }
+        let store_error = sources.results.and_then(Results::take_error);
+        // A backup that is overwritten before it is in the history can hide a loss.
+        if store_error.as_ref().is_some_and(is_full_disk)
+            && audit.series.counted().iter().any(Series::may_be_overwritten)
+        {
+            gone.unread
+                .push("the history of overwritten backups, because the disk with the results is full".to_owned());
+        }
+
+        packed.unpack_selected(&audit, &mut records)?;
+        audit.add_unread(found.errors.iter().map(|(path, error)| format!("{path}: {error}")));
+        audit.add_unread(gone.unread.iter().cloned());
+        Ok(AuditedBackups { audit, records, packed, found, unread_history: gone.unread, store_error })
+    }
+
+    fn existing_records(&mut self, sources: &AuditSources<'_>) -> io::Result<Vec<ArchiveRecord>> {
+        let mut reported = std::mem::take(&mut self.reported);
+        // A result for the archive itself replaces an earlier report about it.
+        for archive in &self.found.paths {
+            reported.remove(&archive.absolute_name());
+        }
+
+        let verified = std::mem::take(&mut self.verified).into_values();
+        let mut records = Vec::new();
+        for record in verified.chain(reported.into_values().map(|(_, record)| record)) {
+            records.push(sources.summary_of(self.packed.push(record)?));
+        }
+        add_receipts(&mut records, &self.found.paths);
+        Ok(records)
+    }
+
+    /// Adds the backups that are gone. Returns the position in `gone` of each record that the results may forget, by
+    /// its index.
+    fn add_history(
+        &mut self,
+        records: &mut Vec<ArchiveRecord>,
+        gone: &mut GoneBackups,
+        results: &Results,
+        sources: &AuditSources<'_>,
+    ) -> io::Result<BTreeMap<usize, usize>> {
+        self.observed.has_history = true;
+        for record in records.iter_mut() {
+            record.modified = gone.first_times.get(&record.source).copied().or(record.modified);
+        }
+
+        let mut forgettable = BTreeMap::new();
+        for (position, backup) in gone.backups.iter().enumerate() {
+            let record = match results.record_of(backup) {
+                Ok(record) => record,
+                Err(error) => {
+                    gone.unread.push(format!("the stored result of a deleted archive: {error}"));
+                    continue;
+                }
+            };
+            if backup.can_be_forgotten() {
+                forgettable.insert(records.len(), position);
+            }
+            let reused_path = record.reused_path.clone();
+            let packed_record = self.packed.pack(record);
+            let record = self.packed.push(packed_record)?;
+            records.push(sources.summary_of(ArchiveRecord { is_deleted: true, reused_path, ..record }));
+        }
+        Ok(forgettable)
+    }
+
+    /// Finds the newest backup of each series in the named directories. A named archive stands alone.
+    ///
+    /// `verify` is only called for the positions of the archives that are needed. The second result has a record for
+    /// each position.
+    pub fn newest_chains(
+        &self,
+        verify: &mut dyn FnMut(usize) -> ArchiveRecord,
+    ) -> (Vec<NewestChain>, Vec<ArchiveRecord>) {
+        let directories: Vec<String> =
+            self.named.iter().filter(|path| path.is_directory()).map(ArchivePath::name).collect();
+        let mut records: Vec<ArchiveRecord> = self.found.paths.iter().map(unread_record).collect();
+        add_receipts(&mut records, &self.found.paths);
+
+        let mut read = BTreeSet::new();
+        loop {
+            let details = records.as_slice();
+            let all_series = AllSeries::new(&records, &self.observed, &self.options, &|index| details.census(index));
+            let ChainSearch { mut chains, mut needed } = all_series.newest_chains(&directories);
+            for (position, path) in self.found.paths.iter().enumerate() {
+                if self.named.contains(path) && !path.is_directory() {
+                    needed.insert(position);
+                    chains.push(NewestChain { positions: vec![position], ..NewestChain::default() });
+                }
+            }
+            if needed.is_subset(&read) {
+                return (chains, records);
+            }
+
+            for position in needed {
+                if read.insert(position) {
+                    let ArchiveRecord { receipt, modified, .. } = std::mem::take(&mut records[position]);
+                    let record = verify(position);
+                    records[position] = ArchiveRecord { receipt, modified: record.modified.or(modified), ..record };
+                }
+            }
+        }
+    }
+}
+
+impl AuditSources<'_> {
+    fn summary_of(&self, mut record: ArchiveRecord) -> ArchiveRecord {
+        if let Some(rehearsals) = self.rehearsals {
+            rehearsals.add_to(&mut record);
+        }
+        record.opened_with.clone_from(&self.secret_options);
+        summarize(record)
+    }
+}
+
+fn unread_record(path: &ArchivePath) -> ArchiveRecord {
+    let SkippedFile { path, modified, bytes } = SkippedFile::at(path);
+    ArchiveRecord { source: path, modified, bytes, verdict: Overall::Inconclusive, ..ArchiveRecord::default() }
+}
+
+fn is_full_disk(error: &io::Error) -> bool {
+    matches!(error.kind(), io::ErrorKind::StorageFull | io::ErrorKind::QuotaExceeded)
+}
+
+/// Removes the archives that `veritar backup` has rejected from `found`. Returns these and the files that do not look
+/// like backups, because either can show that the last backup of a series has failed.
+fn skip_rejected(found: &mut FoundArchives, named: &[ArchivePath]) -> Vec<SkippedFile> {
+    let all = std::mem::take(&mut found.paths);
+    found.paths = without_unrestorable(all.clone(), named);
+    let kept: BTreeSet<&ArchivePath> = found.paths.iter().collect();
+    let rejected = all.into_iter().filter(|path| !kept.contains(path));
+    let others = found.other_files.iter().map(|name| ArchivePath::from_report_source(name));
+    rejected.chain(others).map(|path| SkippedFile::at(&path)).collect()
+}

@@ -1,0 +1,132 @@
+//! Finds the archives of the newest backups, while most archives are still unread.
+//!
+//! An unread archive has a record with only its name, time, size and receipt. The series are those of an audit, so a
+//! chain that leads to such a record shows which archive to read next.
+
+use std::collections::BTreeSet;
+use std::path::Path;
+
+use veritar_core::code::{self, Code};
+use veritar_core::{Finding, parent_path_str};
+use veritar_history::TimeSource;
+use veritar_history::document::ArchiveRecord;
+
+use super::grouping::{File, Group, Member};
+use super::{AllSeries, Backup, checks};
+
+/// The findings about missing and damaged links of a chain.
+const ABOUT_LINKS: [&Code; 3] = [&code::AUDIT_CHAIN_GAP, &code::AUDIT_NEWEST_FAILED, &code::AUDIT_NEWEST_UNCHECKED];
+
+/// The archives that the newest backup of a series needs.
+#[derive(Debug, Default)]
+pub struct NewestChain {
+    /// The positions of the archives in their collection, oldest first.
+    pub positions: Vec<usize>,
+    /// The findings of an audit about the chain. An error means that it is broken or incomplete.
+    pub findings: Vec<Finding>,
+    /// The number of archives in the series, if only their modification times show which is the newest.
+    pub chosen_by_file_time_among: Option<usize>,
+}
+
+/// The chains as far as they are known. They are final if no further archive is needed.
+#[derive(Default)]
+pub(crate) struct ChainSearch {
+    pub(crate) chains: Vec<NewestChain>,
+    /// The record indexes of the archives that decide the chains.
+    pub(crate) needed: BTreeSet<usize>,
+}
+
+impl AllSeries<'_> {
+    /// Finds the newest backup that each series has in each of the `directories`, even if it is broken.
+    pub(crate) fn newest_chains(&self, directories: &[String]) -> ChainSearch {
+        let aliases = self.aliases();
+        let mut search = ChainSearch::default();
+        for (group, _) in &self.groups {
+            if let Some(original) = group.records().find_map(|(index, _)| aliases.get(&index)) {
+                // If only one of the two were read, they would no longer look alike.
+                search.needed.extend(group.records().map(|(index, _)| index).chain([*original]));
+                continue;
+            }
+
+            let first_chain = search.chains.len();
+            for end in self.ends_of(group, directories).into_iter().rev() {
+                let is_link = |chain: &NewestChain| {
+                    group.members[end].file.index().is_some_and(|index| chain.positions.contains(&index))
+                };
+                let is_restored =
+                    search.chains[first_chain..].iter().any(|chain| is_link(chain) && chain.findings.is_empty());
+                if !is_restored {
+                    self.add_chain(&Group { members: group.members[..=end].to_vec(), ..group.clone() }, &mut search);
+                }
+            }
+        }
+        search
+    }
+
+    /// Returns the position of the newest member in each directory. If its size shows that it is damaged, the older
+    /// ones count too, up to the first that may be intact.
+    fn ends_of(&self, group: &Group<'_>, directories: &[String]) -> BTreeSet<usize> {
+        let mut ends = BTreeSet::new();
+        for directory in directories {
+            for (position, member) in group.members.iter().enumerate().rev() {
+                let Some(record) = member.file.record() else { continue };
+                let is_unfinished = position > 0 && member.file.is_being_written(self.options.restore_time);
+                if is_unfinished || !Path::new(&record.source).starts_with(directory) {
+                    continue;
+                }
+                ends.insert(position);
+                if !has_wrong_size(record) {
+                    break;
+                }
+            }
+        }
+        ends
+    }
+
+    /// Adds the chain that ends with the last member of `group`.
+    fn add_chain(&self, group: &Group<'_>, search: &mut ChainSearch) {
+        let checked = checks::check_series(group, None, self.records, self.observed, self.options, &self.records);
+        let Some(series) = checked else { return };
+        let links = series.chain_to(series.newest());
+        let (Some(first), Some(newest)) = (links.first(), links.last()) else { return };
+
+        let positions: Vec<usize> = links.iter().filter_map(|link| link.record).collect();
+        if positions.is_empty() {
+            return;
+        }
+        search.needed.extend(&positions);
+        if first.is_incremental {
+            search.needed.extend(self.possible_bases(group, newest));
+        }
+
+        let is_about_chain = |finding: &&Finding| newest.is_incremental && ABOUT_LINKS.contains(&finding.code);
+        let has_weak_time = newest.time.is_none_or(|time| time.source == TimeSource::File);
+        search.chains.push(NewestChain {
+            positions,
+            findings: series.findings.iter().filter(is_about_chain).cloned().collect(),
+            chosen_by_file_time_among: (has_weak_time && group.members.len() > 1).then_some(group.members.len()),
+        });
+    }
+
+    /// Returns the last archive before `increment` of each other series in its directory. Their content may show that
+    /// one of them is its full backup.
+    fn possible_bases(&self, own: &Group<'_>, increment: &Backup) -> Vec<usize> {
+        if own.is_declared {
+            return Vec::new();
+        }
+        let is_earlier = |member: &&Member<'_>| member.end() < increment.time.map(|time| time.end);
+        let mut bases = Vec::new();
+        for (other, _) in &self.groups {
+            if !other.is_declared && parent_path_str(other.newest_path()) == parent_path_str(&increment.path) {
+                bases.extend(other.members.iter().rfind(is_earlier).map(|member| member.file).and_then(File::index));
+            }
+        }
+        bases
+    }
+}
+
+fn has_wrong_size(record: &ArchiveRecord) -> bool {
+    // The size of a directory, or of a split archive, is only known once it has been read.
+    let is_read = record.facts.is_some();
+    is_read && (record.bytes == 0 || record.receipt.as_ref().is_some_and(|receipt| receipt.bytes != record.bytes))
+}
