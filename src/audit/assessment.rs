@@ -90,6 +90,9 @@ pub(crate) fn audit_with(
     if !options.clusters.is_empty() {
         clusters.retain(|cluster| cluster.is_named_in(&options.clusters, records));
     }
+    if !options.series.selected.is_empty() {
+        clusters.retain(|cluster| cluster.archives.iter().any(|index| series.is_selected(*index)));
+    }
     let is_ignored = |cluster: &Cluster| cluster.is_named_in(&options.ignored, records);
     let left_out: Vec<Cluster> =
         clusters.extract_if(.., |cluster| is_ignored(cluster) || cluster.has_ended(records)).collect();
@@ -110,7 +113,10 @@ pub(crate) fn audit_with(
     // say, UCP. If it were ignored, UCP would not be required, and the cluster would seem ready.
     let may_lack_part = sets.iter().any(|set| !set.has_all_parts());
     if options.parts.is_empty() && may_lack_part {
-        let is_unidentified = |index: &mut usize| records.get(*index).is_some_and(ArchiveRecord::is_unidentified);
+        let retired = all_series.older_cold_archives();
+        let is_unidentified = |index: &mut usize| {
+            !retired.contains(index) && records.get(*index).is_some_and(ArchiveRecord::is_unidentified)
+        };
         unidentified.extend(unassigned.extract_if(.., is_unidentified));
     }
     if !unidentified.is_empty() {

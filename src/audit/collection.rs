@@ -1,13 +1,15 @@
 //! Collects the backups that a search has found, and everything else that decides which of them to restore.
 //!
-//! `audit`, `rehearse` and `restore` all start here, so they choose the same archives. The caller verifies the archives.
+//! `audit`, `rehearse` and `restore` all start here, so they choose the same archives. The caller verifies them.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::io;
 use std::path::Path;
+use std::sync::Arc;
 
+use veritar_history::SeriesTables;
 use veritar_history::document::{ArchiveRecord, Overall, SecretOptions};
-use veritar_io::ArchivePath;
+use veritar_io::{ArchivePath, is_in_cold_storage};
 use veritar_verify::{FoundArchives, StoredList};
 
 use crate::assessment::{Audit, audit_with};
@@ -16,7 +18,7 @@ use crate::error::AuditError;
 use crate::members::{AuditDetails, HeldLists};
 use crate::observations::{Observations, SkippedFile};
 use crate::options::AuditOptions;
-use crate::ordinary::{AllSeries, ChainSearch, NewestChain, Series, dispensable_records};
+use crate::ordinary::{AllSeries, ChainSearch, NewestChain, Series, dispensable_records, may_be_backup};
 use crate::packed::{PackedRecord, PackedRecords, summarize};
 use crate::receipts::{add_receipts, ended_and_deleted, ended_and_rejected, without_rejected, without_unrestorable};
 use crate::record::add_times;
@@ -30,6 +32,8 @@ pub struct BackupCollection<'a> {
     options: AuditOptions,
     observed: Observations,
     packed: PackedRecords,
+    /// The objects in cold storage that the search could not look into, but that are named like backups.
+    cold: Vec<ArchiveRecord>,
     /// The records of the verified archives, by their positions in `found`.
     verified: BTreeMap<usize, PackedRecord>,
     /// The records from JSON reports and their verdicts, by the absolute names of their archives.
@@ -71,17 +75,19 @@ pub struct AuditedBackups {
 impl<'a> BackupCollection<'a> {
     /// Starts with what a search of the `named` paths has `found`.
     pub fn new(named: &'a [ArchivePath], mut found: FoundArchives, options: AuditOptions) -> Self {
+        let cold = sort_out_cold_objects(&mut found);
         let skipped = skip_rejected(&mut found, named);
-        let excluded =
-            if skipped.is_empty() { Vec::new() } else { found.excluded.iter().map(SkippedFile::at).collect() };
+        let excluded = found.excluded.iter().map(SkippedFile::at).collect();
+        let directories = named.iter().filter(|path| is_searched(path, &found)).map(ArchivePath::name).collect();
         let links = found.paths.iter().filter(|path| path.file().is_some_and(Path::is_symlink));
         let links = links.map(ArchivePath::name).collect();
         Self {
             named,
             found,
             options,
-            observed: Observations { skipped, excluded, links, ..Observations::default() },
+            observed: Observations { directories, skipped, excluded, links, ..Observations::default() },
             packed: PackedRecords::default(),
+            cold,
             verified: BTreeMap::new(),
             reported: BTreeMap::new(),
         }
@@ -89,6 +95,8 @@ impl<'a> BackupCollection<'a> {
 
     /// Like [`Self::new`], but only with the archives that `veritar backup` has not rejected.
     pub fn of_published(named: &'a [ArchivePath], mut found: FoundArchives, options: AuditOptions) -> Self {
+        let cold = sort_out_cold_objects(&mut found);
+        found.paths.extend(cold.iter().map(|record| ArchivePath::from_report_source(&record.source)));
         found.paths = without_rejected(std::mem::take(&mut found.paths), named);
         Self::new(named, found, options)
     }
@@ -96,6 +104,11 @@ impl<'a> BackupCollection<'a> {
     /// Returns the result of the search. Its paths are the archives to verify.
     pub fn found(&self) -> &FoundArchives {
         &self.found
+    }
+
+    /// Returns the series that the user has stated.
+    pub fn tables(&self) -> &Arc<SeriesTables> {
+        &self.options.grouping.tables
     }
 
     /// Returns room for the members that an audit without stored results compares.
@@ -183,6 +196,12 @@ impl<'a> BackupCollection<'a> {
         for record in verified.chain(reported.into_values().map(|(_, record)| record)) {
             records.push(sources.summary_of(self.packed.push(record)?));
         }
+        for record in std::mem::take(&mut self.cold) {
+            // The history must not take the object for a deleted one.
+            self.found.excluded.push(ArchivePath::from_report_source(&record.source));
+            let packed_record = self.packed.pack(record);
+            records.push(self.packed.push(packed_record)?);
+        }
         add_receipts(&mut records, &self.found.paths);
         Ok(records)
     }
@@ -229,8 +248,6 @@ impl<'a> BackupCollection<'a> {
         &self,
         verify: &mut dyn FnMut(usize) -> ArchiveRecord,
     ) -> (Vec<NewestChain>, Vec<ArchiveRecord>) {
-        let directories: Vec<String> =
-            self.named.iter().filter(|path| path.is_directory()).map(ArchivePath::name).collect();
         let mut records: Vec<ArchiveRecord> = self.found.paths.iter().map(unread_record).collect();
         add_receipts(&mut records, &self.found.paths);
 
@@ -238,7 +255,7 @@ impl<'a> BackupCollection<'a> {
         loop {
             let details = records.as_slice();
             let all_series = AllSeries::new(&records, &self.observed, &self.options, &|index| details.census(index));
-            let ChainSearch { mut chains, mut needed } = all_series.newest_chains(&directories);
+            let ChainSearch { mut chains, mut needed } = all_series.newest_chains();
             for (position, path) in self.found.paths.iter().enumerate() {
                 if self.named.contains(path) && !path.is_directory() {
                     needed.insert(position);
@@ -288,4 +305,25 @@ fn skip_rejected(found: &mut FoundArchives, named: &[ArchivePath]) -> Vec<Skippe
     let rejected = all.into_iter().filter(|path| !kept.contains(path));
     let others = found.other_files.iter().map(|name| ArchivePath::from_report_source(name));
     rejected.chain(others).map(|path| SkippedFile::at(&path)).collect()
+}
+
+/// Whether a named path is a directory. In an object store, that needs no final slash.
+fn is_searched(named: &ArchivePath, found: &FoundArchives) -> bool {
+    let is_object = || found.paths.iter().any(|path| path.name() == named.name());
+    named.is_directory() || (matches!(named, ArchivePath::Object(_)) && !is_object())
+}
+
+/// Removes the errors about cold storage from `found`. Returns a record for each such object that may be a backup.
+fn sort_out_cold_objects(found: &mut FoundArchives) -> Vec<ArchiveRecord> {
+    let mut records = Vec::new();
+    let cold: Vec<_> = found.errors.extract_if(.., |(_, error)| is_in_cold_storage(error)).collect();
+    for (path, error) in cold {
+        if may_be_backup(&path.name()) {
+            let error = Some(error.to_string());
+            records.push(ArchiveRecord { is_cold: true, verdict: Overall::Error, error, ..unread_record(&path) });
+        } else {
+            found.other_files.push(path.name());
+        }
+    }
+    records
 }

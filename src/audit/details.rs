@@ -1,7 +1,7 @@
 //! Gives an audit the large facts about an archive on demand, so that it holds only a few at a time.
 
 use veritar_history::document::ArchiveRecord;
-use veritar_history::{Census, Essentials};
+use veritar_history::{Census, Essentials, Facts};
 
 /// Receives the path of a file, and its SHA-256 if the archive has its content.
 pub(crate) type ReceiveFile<'a> = &'a mut dyn FnMut(&[u8], Option<[u8; 32]>);
@@ -9,8 +9,13 @@ pub(crate) type ReceiveFile<'a> = &'a mut dyn FnMut(&[u8], Option<[u8; 32]>);
 /// The facts that the summary of a record lacks. Each method takes the index of the record, and returns `None` if the
 /// fact is unknown.
 pub(crate) trait Details {
+    /// Returns all facts.
+    fn facts(&self, index: usize) -> Option<Facts>;
+
     /// Returns the census.
-    fn census(&self, index: usize) -> Option<Census>;
+    fn census(&self, index: usize) -> Option<Census> {
+        self.facts(index)?.census.map(|census| *census)
+    }
 
     /// Returns the keys, the settings and the watched files.
     fn essentials(&self, index: usize) -> Option<Essentials>;
@@ -22,8 +27,8 @@ pub(crate) trait Details {
 }
 
 impl Details for &[ArchiveRecord] {
-    fn census(&self, index: usize) -> Option<Census> {
-        self.get(index)?.facts.as_ref()?.census.as_deref().cloned()
+    fn facts(&self, index: usize) -> Option<Facts> {
+        self.get(index)?.facts.clone()
     }
 
     fn essentials(&self, index: usize) -> Option<Essentials> {

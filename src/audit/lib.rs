@@ -63,7 +63,7 @@ mod cluster;
 mod collection;
 mod details;
 mod error;
-mod freshness;
+mod expectations;
 mod losses;
 mod members;
 mod observations;
@@ -76,17 +76,19 @@ mod record;
 mod rehearsals;
 mod readiness;
 mod render;
+mod required;
 mod results;
+mod stated_checks;
 
 pub use alarms::{CompanionDumps, is_alarming};
 pub use assessment::{Audit, audit};
 pub use cluster::BackupSet;
 pub use collection::{AuditSources, AuditedBackups, BackupCollection, MemberLists};
 pub use error::AuditError;
-pub use freshness::Freshness;
+pub use expectations::SeriesExpectations;
 pub use members::HeldLists;
 pub use options::{AuditOptions, SeriesOptions};
-pub use ordinary::{NewestChain, Series, SeriesAudit, include_failed_backups};
+pub use ordinary::{Draft, NewestChain, Series, SeriesAudit, include_failed_backups};
 pub use packed::{PackedRecord, PackedRecords, summarize};
 pub use part::is_named_like_cluster_backup;
 pub use readiness::Readiness;
@@ -97,5 +99,6 @@ pub use render::{
     write_restore_losses, write_restore_step,
 };
 pub use results::{Catalog, CatalogEntry, JOB_FILES, OverviewSettings, Partition, ReadSettings, Results, Role, Start};
+pub use stated_checks::StatedChecks;
 pub use veritar_history::cluster::{AuditedArchive, PartKind};
 pub use veritar_steps::{ClusterRestore, DtrPorts, RestoreTarget, Step, UserOptions, flaws, severity_options};

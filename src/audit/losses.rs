@@ -152,6 +152,10 @@ pub(crate) fn findings(losses: &[Loss], newest: &str, series: &str, records: &[A
 
 /// Says where to look for an item if its last backup cannot be used.
 fn advice_without_last_copy(loss: &Loss, records: &[ArchiveRecord]) -> Option<String> {
+    if records.iter().any(|record| record.source == loss.last.archive && record.duplicity().is_some()) {
+        let time = loss.last.time.as_second();
+        return Some(format!("Add `--time {time}` to duplicity's restore command to get the last backup that has it."));
+    }
     if let Some(earlier) = &loss.earlier_copy {
         let earlier = escaped(earlier.as_bytes());
         return Some(format!(

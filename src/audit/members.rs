@@ -9,7 +9,7 @@ use std::sync::{Arc, OnceLock};
 
 use veritar_core::{EntryKind, UsedSecret};
 use veritar_history::document::ArchiveRecord;
-use veritar_history::{BackupFile, Census, Essentials, Grouping};
+use veritar_history::{BackupFile, Essentials, Facts, Grouping};
 use veritar_io::ArchivePath;
 use veritar_verify::{ListTarget, ListedFile, PendingList, StoredList, StoredMember};
 
@@ -96,8 +96,8 @@ pub(crate) struct AuditDetails<'a> {
 }
 
 impl Details for AuditDetails<'_> {
-    fn census(&self, index: usize) -> Option<Census> {
-        self.packed.census(index)
+    fn facts(&self, index: usize) -> Option<Facts> {
+        self.packed.facts(index)
     }
 
     fn essentials(&self, index: usize) -> Option<Essentials> {

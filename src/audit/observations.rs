@@ -7,6 +7,8 @@ use veritar_io::ArchivePath;
 
 #[derive(Debug, Default)]
 pub(crate) struct Observations {
+    /// The directories that were searched.
+    pub(crate) directories: Vec<String>,
     /// The files that were found but not verified. Each may be what a failed backup has left.
     pub(crate) skipped: Vec<SkippedFile>,
     /// The files that the user has excluded. They still exist, so no skipped file has replaced them.

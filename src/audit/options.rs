@@ -1,10 +1,11 @@
 //! Defines the options of an audit.
 
+use std::borrow::Cow;
 
 use jiff::{SignedDuration, Timestamp};
-use veritar_core::code::Code;
+use veritar_core::code::{Code, Severity};
 use veritar_history::cluster::PartKind;
-use veritar_history::{Grouping, ItemChoices};
+use veritar_history::{Grouping, ItemChoices, SeriesTable};
 use veritar_steps::UserOptions;
 use veritar_verify::SeverityOverrides;
 
@@ -69,6 +70,15 @@ impl AuditOptions {
         }
     }
 
+    /// Returns the options with the severities of a table.
+    pub(crate) fn for_series(&self, table: Option<&SeriesTable>) -> Cow<'_, Self> {
+        let Some(table) = table.filter(|table| !table.severities.is_empty()) else { return Cow::Borrowed(self) };
+        let mut options = self.clone();
+        options.severities = self.severities.with(&table.severities);
+        options.lowered.extend(table.lowered_codes().filter(|code| code.severity == Severity::Error));
+        Cow::Owned(options)
+    }
+
     /// Whether the user has said that the backups are those of a cluster.
     pub(crate) fn requires_cluster(&self) -> bool {
         !self.parts.is_empty() || !self.clusters.is_empty()
@@ -80,6 +90,10 @@ impl AuditOptions {
 pub struct SeriesOptions {
     /// Whether the series count for the verdict even if the audit is about a cluster.
     pub counts_all: bool,
+    /// The names of the series to audit. An empty list selects all.
+    pub selected: Vec<String>,
+    /// Whether the audit proposes a table for each series.
+    pub wants_drafts: bool,
     /// The names of the series to leave out.
     pub ignored: Vec<String>,
     /// The names of the series that are not the backups of a cluster, although their file names suggest that.

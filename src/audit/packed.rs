@@ -18,7 +18,7 @@ use serde::de::DeserializeOwned;
 use veritar_core::code::Severity;
 use veritar_history::cluster::PartKind;
 use veritar_history::document::{ArchiveRecord, Finding, Layer, RegistryBlobs, Rule};
-use veritar_history::{Census, Essentials, Facts};
+use veritar_history::{Census, Essentials, Facts, RequiredFiles};
 
 use crate::assessment::Audit;
 use crate::ordinary::Series;
@@ -133,7 +133,7 @@ impl PackedRecords {
         self.facts(index)?.profile.map(|profile| profile.essentials)
     }
 
-    fn facts(&self, index: usize) -> Option<Facts> {
+    pub(crate) fn facts(&self, index: usize) -> Option<Facts> {
         #[derive(Deserialize)]
         struct OnlyFacts {
             facts: Facts,
@@ -187,6 +187,9 @@ pub fn summarize(mut record: ArchiveRecord) -> ArchiveRecord {
     }
     if let Some(facts) = &mut record.facts {
         facts.census = None;
+        if !is_of_cluster {
+            facts.required = RequiredFiles::default();
+        }
         facts.profile.take_if(|_| is_of_cluster);
         facts.profile.iter_mut().for_each(|profile| profile.essentials = Essentials::default());
     }

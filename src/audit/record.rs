@@ -2,9 +2,9 @@
 
 use veritar_core::code::{self, Code, Severity};
 use veritar_core::{Location, escaped_short};
-use veritar_history::BackupFile;
 use veritar_history::cluster::{AuditedArchive as _, PartKind};
 use veritar_history::document::{ArchiveRecord, Finding};
+use veritar_history::{BackupFile, Facts};
 use veritar_steps::{flaws, severity_options};
 
 use crate::options::AuditOptions;
@@ -30,7 +30,9 @@ pub(crate) fn add_times(records: &mut [ArchiveRecord], options: &AuditOptions) {
 
 /// Removes the names of single files from the record of an encrypted archive. Its encrypted list of members has them.
 pub(crate) fn without_secret_names(mut record: ArchiveRecord) -> ArchiveRecord {
-    if record.packaging().is_encrypted()
+    let is_confidential =
+        |facts: &Facts| facts.duplicity.is_some() && facts.census.as_ref().is_some_and(|census| census.is_confidential);
+    if (record.packaging().is_encrypted() || record.facts.as_ref().is_some_and(is_confidential))
         && let Some(profile) = record.facts.as_mut().and_then(|facts| facts.profile.as_mut())
     {
         profile.essentials.forget_names();
@@ -55,22 +57,21 @@ pub(crate) fn decay_warning(record: &ArchiveRecord, reason: &str) -> veritar_cor
     warning.with_severity(Severity::Warning)
 }
 
-/// Returns a clause about the errors with which a flawed archive is restored.
+/// Returns further sentences about the errors with which a flawed archive is restored.
 pub(crate) fn describe_flaws(record: &ArchiveRecord) -> Option<String> {
     let codes = flaws(record)?;
     let first_of = |code: &&Code| record.problems().find(|problem| problem.code == code.id);
     let examples: Vec<String> = codes.iter().filter_map(first_of).map(Finding::summary).collect();
     let name = escaped_short(record.file_name().as_bytes());
-    (!examples.is_empty()).then(|| {
-        format!("; no backup passes, so the steps use {name} despite its errors, such as: {}", examples.join("; "))
-    })
+    (!examples.is_empty())
+        .then(|| format!(". No backup passes, so the steps use {name}. Its errors include: {}", examples.join("; ")))
 }
 
-/// Returns a clause that offers a flawed archive in place of an older one that passes.
+/// Returns further sentences that offer a flawed archive in place of an older one that passes.
 pub(crate) fn offer_flawed(record: &ArchiveRecord) -> Option<String> {
     let options = severity_options(&flaws(record).filter(|codes| !codes.is_empty())?);
     Some(format!(
-        "; {} is newer, and only flawed: {}; to restore that one, add `{options}`",
+        ". The archive {} is newer, and only flawed: {}. To restore that one, add `{options}`",
         record.source,
         record.failure()?
     ))

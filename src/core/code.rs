@@ -1680,6 +1680,26 @@ codes! {
         "an older backup of a series could not be checked",
         "veritar cannot tell whether you can go back to the state of that day.",
         "Check the file with the program that wrote it.";
+    AUDIT_SERIES_MISSING = "audit/series-missing", Incomplete, Error, Fail,
+        "a stated series has no backup",
+        "The configuration expects this series, but there is nothing to restore it from.",
+        "Check that its job runs, and check `files` and `directory` in its table. If a backup is a whole directory, `files` must match the name of that directory. If the job was retired, remove the table.";
+    AUDIT_SERIES_OVERLAP = "audit/series-overlap", Unchecked, Error, Inconclusive,
+        "two stated series match the same file",
+        "The backups of one job could hide that the other has stopped.",
+        "Narrow `files` or `directory` in one of the tables. For example, `shop-[0-9]*` does not match `shop-db-1.tar`.";
+    AUDIT_SERIES_MIXED = "audit/series-mixed", Unchecked, Warning, Inconclusive,
+        "a stated series seems to have the files of two jobs",
+        "Only the newest file counts, so one job or mirror can hide that the other has stopped or failed.",
+        "Give each its own table, with a narrower `files` or `directory`. If they are one job, set this finding to `info` in `severity`.";
+    AUDIT_REQUIRED_UNKNOWN =  "audit/required-unchecked", Unchecked, Error, Inconclusive,
+        "the required files of a series could not be checked",
+        "veritar has not seen the names of the files that this backup restores.",
+        "Audit the archives themselves instead of a report, and give their passphrase. If veritar cannot list their files, remove `require` from the table.";
+    AUDIT_LEVEL_CONTRADICTED = "audit/level-contradicted", Unchecked, Warning, Fail,
+        "an archive contradicts the stated full backups",
+        "The table and the archive disagree on whether a restore needs earlier archives.",
+        "Check `full` in the table of the series, and check that the job starts a new snapshot file for each full backup.";
     AUDIT_UNGROUPED = "audit/ungrouped", Unchecked, Warning, Fail,
         "similar files were not recognised as one series",
         "If one job writes these files, veritar would not notice that it has stopped or that its backups have shrunk.",

@@ -50,16 +50,18 @@ pub use census::{
     is_volatile_path, stable_path,
 };
 pub use facts::{
-    ChainLink, Facts, INTERLOCK_CONFIG, InnerSnapshotArchive, InnerSnapshotArchives, Listing, ListingReader, LossSigns,
-    Packaging, PackagingLayer, SnapshotArchive, suggests_data_loss,
+    ChainLink, DuplicityChain, Facts, FileHashes, INTERLOCK_CONFIG, InnerSnapshotArchive, InnerSnapshotArchives,
+    Listing, ListingReader, LossSigns, Packaging, PackagingLayer, RequiredFiles, RequiredMatches, SnapshotArchive,
+    suggests_data_loss,
 };
 pub use fields::Level;
 pub use level::{DatedSample, PathSample};
 pub use loss::LossEvidence;
 pub use order::{CLOCK_TOLERANCE, SeriesPosition, in_order, longest_ascent, plausible_times};
 pub use series::{
-    BackupFile, BackupSeries, DatedBackup, GroupRule, Grouping, Schedule, Strays, date_in, directory_words, final_path,
-    had_series_name, identifying_words, intended_path, name_before_rejection, rotation, short_name, split_suffix,
-    strays, words_of,
+    AgeLimit, AgeOrigin, BackupFile, BackupSeries, DatedBackup, FilePattern, GroupRule, Grouping, MaxAge, Schedule,
+    SeriesTable, SeriesTables, Strays, Weekdays, date_in, directory_words, final_path, had_series_name,
+    identifying_words, intended_path, literal_pattern, name_before_rejection, propose_patterns, rotation, short_name,
+    split_suffix, strays, words_of,
 };
 pub use size::{BackupSize, SizeChange, is_much_smaller, usual_size};

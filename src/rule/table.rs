@@ -146,7 +146,8 @@ impl<'t> TableReader<'t> {
         self.report_if_none(read, key, "a word or a table", value)
     }
 
-    pub(crate) fn is_table(&self, key: &str) -> bool {
+    /// Whether the value of `key` is a table.
+    pub fn is_table(&self, key: &str) -> bool {
         self.entries.get(key).is_some_and(|value| matches!(value.get_ref(), DeValue::Table(_)))
     }
 
@@ -185,6 +186,18 @@ impl<'t> TableReader<'t> {
             }
         }
         out
+    }
+
+    /// Returns all keys with their tables. Messages refer to each table as `name`.
+    pub fn into_tables(self, name: &'static str) -> Vec<(Spanned<String>, TableReader<'t>)> {
+        let mut tables = Vec::new();
+        for (key, value) in self.entries.iter() {
+            let text = key.get_ref().as_ref();
+            if let Some(table) = self.report_if_none(self.nested(value, name), text, "a table", value) {
+                tables.push((Spanned { value: text.to_owned(), span: key.span() }, table));
+            }
+        }
+        tables
     }
 
     /// Returns all keys that have not been read yet. Each has one or more values, with integers and booleans converted

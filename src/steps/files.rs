@@ -14,6 +14,11 @@ const NO_DELETIONS: &str = "These increments do not record deletions, so files t
 
 /// `archives` are a full backup and any incremental backups after it.
 pub(crate) fn step(archives: &[&ArchiveRecord], directory: &str, options: &UserOptions) -> Step {
+    if let [only] = archives
+        && let Some(chain) = only.duplicity()
+    {
+        return crate::duplicity::step(only, chain, directory);
+    }
     let mut step = match archives {
         _ if is_inner_chain(archives) => extract_each(archives, directory, options),
         [only] if only.packaging().is_directory() => copy(only, directory, options),

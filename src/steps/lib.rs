@@ -23,6 +23,7 @@
 mod cluster;
 mod command;
 mod databases;
+mod duplicity;
 mod files;
 mod reading;
 mod rescue;

@@ -56,6 +56,13 @@ pub fn severity_options(codes: &[&Code]) -> String {
 
 /// Says how to save the most of a damaged or incomplete archive. Returns `None` if it is known to have no data.
 pub fn rescue(archive: &ArchiveRecord, options: &UserOptions) -> Option<String> {
+    if let Some(chain) = archive.duplicity() {
+        let command = crate::duplicity::command(archive, chain, "DIRECTORY");
+        return Some(match chain.last_with_files {
+            Some(_) => format!("`{command}` restores the last backup with files"),
+            None => format!("try `{command}`, and add `--time TIME` to restore an earlier backup"),
+        });
+    }
     let codes: Vec<&Code> = errors(archive).map(Finding::known_code).collect();
     if archive.bytes == 0 || (!codes.is_empty() && codes.iter().all(|code| NO_DATA.contains(code))) {
         return None;

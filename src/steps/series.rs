@@ -87,7 +87,9 @@ impl SeriesRestore<'_> {
     fn last_step(&self, archive: &ArchiveRecord, dumps: &[Dump]) -> Option<Step> {
         let directory = self.directory();
         let mut needs = Vec::new();
-        if let Some(rules) = archive.rules.iter().find(|rules| !is_generic_rule_set(&rules.id)) {
+        if archive.duplicity().is_none()
+            && let Some(rules) = archive.rules.iter().find(|rules| !is_generic_rule_set(&rules.id))
+        {
             needs.push(format!("this is a backup of a product ({}), so follow its manual if it has one", rules.title));
         }
         if dumps.iter().any(|dump| dump.database.is_at_limit(dumps.iter().map(|listed| &listed.database))) {

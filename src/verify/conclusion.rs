@@ -19,6 +19,7 @@ use veritar_rule::{ARCHIVE_ONLY, Evaluation, RuleSelection, RuleSet};
 use crate::archive::wrong_suffix;
 use crate::backup_manifest::{ManifestUse, manifest_comparison};
 use crate::compare::Record;
+use crate::duplicity::RestoredChain;
 use crate::facts::packaging;
 use crate::grading::{FaultOrigin, Grading, relevant_rule_findings};
 use crate::options::VerifyOptions;
@@ -75,7 +76,8 @@ impl ReadArchive {
         let facts = self.read_outcome.facts(verified.inventory.entries, self.file_name.clone(), options.previous_bytes);
         let packaging = packaging(&self.read_outcome.layers, format);
         let is_complete = facts.is_complete && verified.evaluator.is_some();
-        let structure =
+        let restored = verified.facts.restore_duplicity(verified.survey.as_deref_mut());
+        let mut structure =
             verified.facts.take_structure(packaging, &verified.inventory, &self.read_outcome.findings, is_complete);
         if structure.link == ChainLink::Incremental
             && let Some(evaluator) = &mut verified.evaluator
@@ -84,6 +86,9 @@ impl ReadArchive {
         }
         let mut evaluation = verified.evaluator.take().map(|evaluator| evaluator.finish(&facts)).unwrap_or_default();
         let applied = applied_rule_sets(&evaluation, options);
+        if let Some(restored) = restored {
+            add_restored_chain(restored, &mut structure, &mut evaluation);
+        }
 
         // Collect the findings, and give each its final severity.
         let grading = Grading {
@@ -151,7 +156,7 @@ impl ReadArchive {
             format.map(|format| verified.databases.into_reported(&evaluation.rule_sets, format)).unwrap_or_default();
         let mut facts = Facts { losses, harmless, other_databases, ..structure };
         if let Some(survey) = &verified.survey {
-            survey.add_swarm_settings(&mut facts);
+            survey.add_facts(&mut facts);
         }
         let contents = Contents {
             required_paths,
@@ -317,6 +322,17 @@ impl ReadArchive {
         let is_database = rules.rule_sets.iter().any(|set| set.id == "sqlite");
         let message = "the -wal file next to the database contains changes that were not checked";
         (self.has_write_ahead_log && is_database).then(|| Finding::new(&code::SQLITE_LOG, Location::whole(), message))
+    }
+}
+
+fn add_restored_chain(chain: RestoredChain, facts: &mut Facts, evaluation: &mut Evaluation) {
+    if chain.facts.bytes.is_none() {
+        (facts.census, facts.profile) = (None, None);
+    }
+    facts.duplicity = Some(Box::new(chain.facts));
+    if let Some(rules) = evaluation.rule_sets.iter_mut().find(|rules| rules.product == "duplicity") {
+        rules.captures.push(("epoch".to_owned(), chain.made.to_string()));
+        evaluation.findings.extend(chain.finding);
     }
 }
 

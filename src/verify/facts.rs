@@ -12,9 +12,10 @@ use veritar_rule::Evaluation;
 
 use crate::census::MemberCensus;
 use crate::content::MemberResult;
+use crate::duplicity::{ChangeList, DuplicitySets, RestoredChain};
 use crate::options::VerifyOptions;
 use crate::outcome::MemberCounts;
-use crate::survey::{BackupSurvey, SurveyRequest};
+use crate::survey::{BackupSurvey, Survey, SurveyRequest};
 
 /// The absent files are counted for at most this many inner archives.
 const MAX_INNER_ARCHIVES: usize = 1000;
@@ -32,6 +33,11 @@ pub(crate) fn packaging(layers: &[LayerReport], innermost: Option<Format>) -> Pa
 pub(crate) struct FactCollector {
     pub(crate) census: MemberCensus,
     pub(crate) profile: Option<Box<ProfileTaker>>,
+    /// Present if the archive is a directory.
+    pub(crate) duplicity_sets: Option<Box<DuplicitySets>>,
+    /// Present if the archive is one of the files of duplicity.
+    pub(crate) duplicity_changes: Option<Box<ChangeList>>,
+    watched: Option<Vec<String>>,
     backup: Option<BackupSurvey>,
     has_encrypted_content: bool,
     listing: Option<Box<ListingReader>>,
@@ -42,8 +48,12 @@ pub(crate) struct FactCollector {
 }
 
 impl FactCollector {
-    pub(crate) fn new(is_single_file: bool) -> Self {
-        Self { census: MemberCensus::new(is_single_file), ..Self::default() }
+    pub(crate) fn new(is_single_file: bool, is_directory: bool) -> Self {
+        Self {
+            duplicity_sets: is_directory.then(Box::default),
+            census: MemberCensus::new(is_single_file),
+            ..Self::default()
+        }
     }
 
     pub(crate) fn set_survey(&mut self, request: &SurveyRequest, is_single_file: bool) {
@@ -51,10 +61,31 @@ impl FactCollector {
         if is_single_file {
             return;
         }
-        self.profile = request.profile.as_deref().map(|watched| Box::new(ProfileTaker::new(watched)));
+        self.watched.clone_from(&request.profile);
+        self.start_profile();
         if self.backup.is_some() {
             self.census.identify_files();
         }
+    }
+
+    fn start_profile(&mut self) {
+        self.profile = self.watched.as_deref().map(|watched| Box::new(ProfileTaker::new(watched)));
+    }
+
+    /// Replaces the files of a directory of duplicity with those that it restores.
+    pub(crate) fn restore_duplicity(&mut self, mut survey: Option<&mut Survey>) -> Option<RestoredChain> {
+        let sets = self.duplicity_sets.take().filter(|sets| sets.has_backups())?;
+        self.census = MemberCensus::new(false);
+        self.start_profile();
+        if let Some(survey) = &mut survey {
+            survey.forget_members();
+        }
+        sets.finish(|entry| {
+            self.add_entry(entry);
+            if let Some(survey) = &mut survey {
+                survey.add_restored(entry.path, entry.size);
+            }
+        })
     }
 
     /// Whether a backup with these `facts` has a harmless reason to be smaller than the previous one.
@@ -67,6 +98,12 @@ impl FactCollector {
 
     pub(crate) fn add_entry(&mut self, entry: &Entry<'_>) {
         self.census.add_entry(entry);
+        if let Some(sets) = &mut self.duplicity_sets {
+            sets.add_file(entry.path);
+        }
+        if let Some(changes) = &mut self.duplicity_changes {
+            changes.add_entry(entry);
+        }
         self.profile.iter_mut().for_each(|profile| profile.add_entry(entry));
     }
 
@@ -87,10 +124,13 @@ impl FactCollector {
         }
     }
 
-    pub(crate) fn add_listing(&mut self, bytes: &[u8]) {
+    pub(crate) fn add_listing(&mut self, bytes: &[u8], mut survey: Option<&mut Survey>) {
         let directory = self.census.directory().to_vec();
         self.listing.get_or_insert_default().feed(&directory, bytes, |_, name| {
             self.census.add_unchanged(name);
+            if let Some(survey) = &mut survey {
+                survey.add_unchanged(&directory, name);
+            }
             self.profile.iter_mut().for_each(|profile| profile.add_unchanged(&directory, name));
         });
     }

@@ -66,6 +66,7 @@ mod deep_search;
 mod directory;
 mod directory_diff;
 pub mod document;
+mod duplicity;
 mod entry_points;
 mod error;
 mod extract;
@@ -151,7 +152,7 @@ pub use severity_overrides::{SeverityLocked, SeverityOverrides};
 pub use similar_paths::SimilarPaths;
 pub use split::are_separate_archives;
 pub use split::{paths_in_checksum_lists, records_in_shared_lists, sidecar_paths, sidecar_records};
-pub use survey::{BackupSurvey, ClusterObjects, Overview, SizedPath, SurveyRequest};
+pub use survey::{BackupSurvey, ClusterObjects, Overview, RequiredPattern, SizedPath, SurveyRequest};
 pub use unchanged::WithUnchanged;
 
 // These types occur in the results of reading. They are re-exported so that `veritar_report` need not depend on the

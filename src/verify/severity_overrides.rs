@@ -26,6 +26,17 @@ impl SeverityOverrides {
         Ok(())
     }
 
+    /// Returns these settings followed by `further` ones, apart from those that [`Self::set`] refuses.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn with(&self, further: &[(&'static Code, Severity)]) -> Self {
+        let mut all = self.clone();
+        for (code, severity) in further {
+            let _ = all.set(code, *severity);
+        }
+        all
+    }
+
     /// Returns the settings that give a code a severity below error.
     pub(crate) fn without_errors(&self) -> Self {
         let is_kept = |(code, _): &&(&'static Code, Severity)| self.get(code) != Some(Severity::Error);

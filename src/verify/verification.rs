@@ -138,10 +138,6 @@ fn read_without_sidecars(
     Ok(ReadArchive { file_name, modified, manifest, has_write_ahead_log, ..read })
 }
 
-/// The backup program duplicity stores complete files in this directory. Its other directories hold pieces, deltas and
-/// signatures under the names of the files, so their content would look damaged.
-const DUPLICITY_COMPLETE_FILES: &[u8] = b"snapshot/";
-
 /// Reads the members of an archive whose layers are open. `secrets` are for encrypted members.
 pub(crate) fn read_opened(
     mut reader: ArchiveReader,
@@ -197,7 +193,7 @@ pub(crate) fn new_verifier<'s>(
 
     let mut verifier = Verifier::new(evaluator, options, limits, secrets, reader);
     if reader.is_by_duplicity() {
-        verifier.check_content_only_below(DUPLICITY_COMPLETE_FILES);
+        verifier.expect_duplicity();
     }
     verifier
 }

@@ -29,10 +29,14 @@ impl StandIn {
                     let head = request.starts_with("HEAD");
                     recorded.lock().unwrap().push(request);
                     let length = body.len();
+                    let range = match status {
+                        206 => format!("Content-Range: bytes 0-{}/{length}\r\n", length - 1),
+                        _ => String::new(),
+                    };
                     let sent = if head { "" } else { &body };
                     let _ = write!(
                         &client,
-                        "HTTP/1.1 {status} Status\r\nConnection: close\r\nContent-Length: {length}\r\n\r\n{sent}"
+                        "HTTP/1.1 {status} Status\r\nConnection: close\r\n{range}Content-Length: {length}\r\n\r\n{sent}"
                     );
                 });
             }

@@ -51,6 +51,7 @@ const LAYERS: &[(&str, &str, &[&str])] = &[
             "details",
             "record",
             "receipts",
+            "required",
             "losses",
             "cluster",
             "ordinary",

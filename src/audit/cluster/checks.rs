@@ -12,7 +12,7 @@ use veritar_core::code::{self, Code, Severity};
 use veritar_core::{Area, Finding, Location, escaped_short, human_duration};
 use veritar_history::cluster::{AuditedArchive as _, PartKind, registry_origin};
 use veritar_history::document::{ArchiveRecord, Overall, Unverified};
-use veritar_history::{BackupTime, CLOCK_TOLERANCE, Schedule, TimeSource};
+use veritar_history::{AgeLimit, AgeOrigin, BackupTime, CLOCK_TOLERANCE, Schedule, SeriesTable, TimeSource};
 
 use super::clusters::Cluster;
 use super::history::History;
@@ -25,6 +25,7 @@ use crate::part::{Part, PartStatus};
 use crate::readiness::Readiness;
 use crate::readiness::{MAX_REPEATED, repeated};
 use crate::record::{DATED_BY_CONTENT, decay_warning, has_decayed};
+use crate::required::check_required;
 
 /// Errors with these codes mean that parts which passed individually do not fit together.
 const MISMATCH_CODES: [&Code; 4] = [
@@ -56,7 +57,7 @@ pub(crate) fn check_cluster(
         checks.check_status(part);
         checks.report_newer_failures(part, &candidates);
         checks.repeat_findings(part);
-        checks.check_age(part, schedule.as_ref());
+        checks.check_expectations(part, schedule.as_ref());
         checks.check_version(part);
         if let Some(message) = history.shrinkage(part) {
             checks.add(&code::AUDIT_SHRUNK, message);
@@ -361,8 +362,31 @@ impl<'a> SetChecks<'a> {
     }
 
     /// Checks that the archive of a part has a plausible time, and meets `--max-age` or its schedule.
-    fn check_age(&mut self, part: &Part, schedule: Option<&Schedule>) {
+    /// Checks the age of a part, and whatever else the table of its series states.
+    fn check_expectations(&mut self, part: &Part, schedule: Option<&Schedule>) {
         let Some(record) = self.record(part) else { return };
+        // Only `--ignore-cluster` leaves out the backups of a cluster.
+        let table = self.options.grouping.tables.of(&record.source).filter(|table| !table.is_ignored);
+        let first = self.findings.len();
+        self.check_age(part, record, table, schedule);
+
+        let Some(table) = table else { return };
+        if record.verdict == Overall::Pass {
+            self.findings.extend(check_required(table, &name(record), record.facts.as_slice()));
+        }
+        let severities = self.options.severities.with(&table.severities);
+        for finding in &mut self.findings[first..] {
+            *finding = severities.apply(finding.clone());
+        }
+    }
+
+    fn check_age(
+        &mut self,
+        part: &Part,
+        record: &ArchiveRecord,
+        table: Option<&SeriesTable>,
+        schedule: Option<&Schedule>,
+    ) {
         if registry_origin::is_undated_storage(record) && self.parts.iter().any(|part| part.kind == PartKind::Dtr) {
             return;
         }
@@ -371,10 +395,12 @@ impl<'a> SetChecks<'a> {
             return self.add(&code::AUDIT_TIME_UNKNOWN, message);
         };
 
+        let limit = AgeLimit::of(table, self.options.max_age, schedule);
         if taken > self.options.restore_time.saturating_add(CLOCK_TOLERANCE).unwrap_or(Timestamp::MAX) {
             let message = format!("{}: {} is dated in the future", part.kind.title(), name(record));
             // The real age is unknown, so the backup counts as too old if `--max-age` sets a limit.
-            let has_limit = self.options.max_age.is_some_and(|limit| limit < SignedDuration::MAX);
+            let has_limit =
+                limit.is_some_and(|limit| limit.origin != AgeOrigin::Schedule && limit.max_age < SignedDuration::MAX);
             let code = if has_limit { &code::AUDIT_TOO_OLD } else { &code::AUDIT_TIME_UNKNOWN };
             self.add(code, message);
             if let Some(finding) = self.findings.last_mut() {
@@ -391,11 +417,14 @@ impl<'a> SetChecks<'a> {
         let latest = record.stated_time().map_or(taken, |time| time.end);
         let age = self.options.restore_time.duration_since(latest);
         let title = part.kind.title();
-        if let Some(max_age) = self.options.max_age.or(schedule.map(Schedule::max_age)).filter(|max_age| age > *max_age)
+        if let Some(limit) =
+            limit.filter(|limit| limit.is_exceeded(latest, self.options.restore_time, &self.options.grouping.zone))
         {
             let mut message = format!("{title}: {} is {} old", name(record), human_duration(age.as_secs()));
-            if self.options.max_age.is_none() {
-                message += &format!(", but its schedule allows {}", human_duration(max_age.as_secs()));
+            match limit.origin {
+                AgeOrigin::Schedule => message += &format!(", but its schedule allows {limit}"),
+                AgeOrigin::Table => message += &format!(", but its table allows {limit}"),
+                AgeOrigin::CommandLine => {}
             }
             if record.made.is_some()
                 && veritar_history::date_in(record.file_name()).is_some_and(|named| named.start > latest)
@@ -403,7 +432,9 @@ impl<'a> SetChecks<'a> {
                 message += DATED_BY_CONTENT;
             }
             self.add(&code::AUDIT_TOO_OLD, message);
-        } else if let Some(missed) = schedule.and_then(|schedule| schedule.describe_missed(self.options.restore_time)) {
+        } else if !table.is_some_and(SeriesTable::states_schedule)
+            && let Some(missed) = schedule.and_then(|schedule| schedule.describe_missed(self.options.restore_time))
+        {
             self.add(&code::AUDIT_MISSED, format!("{title}: {missed}"));
         }
     }

@@ -5,7 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use veritar_core::code::{self, Severity};
 use veritar_core::{Finding, Location, escaped_short, shell_quoted};
 use veritar_history::document::ArchiveRecord;
-use veritar_history::{ItemKind, document, short_name, strays};
+use veritar_history::{ItemKind, SeriesTable, document, short_name, strays};
 
 use super::grouping::Group;
 use super::{AllSeries, Series, checks, runs};
@@ -26,7 +26,10 @@ impl<'a> AllSeries<'a> {
             let witness = escaped_short(listed[run.witness].name.as_bytes());
             let series = &mut listed[run.missing];
             let is_reported = series.findings.iter().any(|finding| *finding.code == code::AUDIT_TOO_OLD);
-            let Some(newest) = series.newest().filter(|_| !is_reported) else { continue };
+            if is_reported || series.table.as_ref().is_some_and(SeriesTable::states_schedule) {
+                continue;
+            }
+            let Some(newest) = series.newest() else { continue };
 
             let census = newest.record.and_then(|index| details.census(index)).unwrap_or_default();
             let has_database = census.items.values().any(|item| item.kind == ItemKind::Database && item.amount() > 0);
@@ -35,7 +38,11 @@ impl<'a> AllSeries<'a> {
 
             let (date, name) = (run.time.strftime("%Y-%m-%d"), escaped_short(series.name.as_bytes()));
             let message = format!("the run of {date} wrote {witness}, but unlike the three runs before, not {name}");
-            let fix = Some(format!("{} {}", code::AUDIT_RUN_INCOMPLETE.fix, checks::how_to_ignore(&series.name)));
+            let fix = Some(format!(
+                "{} {}",
+                code::AUDIT_RUN_INCOMPLETE.fix,
+                checks::how_to_ignore(&series.name, series.table.as_ref())
+            ));
             let finding = Finding::new(&code::AUDIT_RUN_INCOMPLETE, Location::whole(), message);
             series.add(Finding { fix, severity, ..finding }, self.options);
         }
@@ -49,10 +56,11 @@ impl<'a> AllSeries<'a> {
             dumps.add(&record.facts().other_databases, record.findings.iter().map(document::Finding::known_code));
         }
         for series in listed {
+            let options = self.options.for_series(series.table.as_ref());
             let stated_name = newest(series).and_then(ArchiveRecord::database_name);
             for (position, finding) in series.findings.iter().enumerate() {
                 let is_harmless = dumps.explain(finding.code, stated_name, short_name(&series.name));
-                if is_harmless || !is_alarming_in_series(finding, &self.options.lowered) {
+                if is_harmless || !is_alarming_in_series(finding, &options.lowered) {
                     series.muted.insert(position);
                 }
             }
@@ -86,6 +94,10 @@ impl<'a> AllSeries<'a> {
                 found.indexes.len()
             );
             series.add(Finding::new(&code::AUDIT_UNGROUPED, Location::whole(), message), self.options);
+            if let Some(rule) = found.rule.and_then(|rule| rule.parse().ok()) {
+                let similar: Vec<_> = found.indexes.iter().map(|index| singles[*index]).collect();
+                series.draft = Some(self.draft_for_strays(&rule, &similar));
+            }
         }
     }
 

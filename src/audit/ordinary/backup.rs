@@ -147,6 +147,9 @@ impl Condition {
 fn bad_members(record: &ArchiveRecord) -> Option<Vec<String>> {
     // Only a complete read gives a census, and with it this figure.
     record.facts().volatile_bytes?;
+    if record.duplicity().is_some() {
+        return None;
+    }
     let errors = record
         .findings
         .iter()
@@ -293,6 +296,7 @@ pub(crate) fn oldest_first(group: &Group<'_>, options: &AuditOptions) -> Vec<Bac
     let has_finished = members().any(|member| is_finished(&member));
     let counted: Vec<&Member<'_>> = members().filter(|member| is_finished(member) || !has_finished).collect();
 
+    let hides_files = |member: &Member<'_>| member.file.record().is_some_and(ArchiveRecord::hides_restored_files);
     let mut backups = Vec::new();
     for (position, (member, extent)) in counted.iter().zip(levels::extents(group, &counted, options)).enumerate() {
         backups.push(Backup {
@@ -301,12 +305,21 @@ pub(crate) fn oldest_first(group: &Group<'_>, options: &AuditOptions) -> Vec<Bac
             ..Backup::new(member, extent, group.is_unread, options)
         });
     }
+    // The size of duplicity's volumes cannot be compared with that of the files in them.
+    for (backup, member) in backups.iter_mut().zip(&counted) {
+        if counted.last().is_some_and(|newest| hides_files(newest) != hides_files(member)) {
+            backup.content_bytes = None;
+        }
+    }
     links::link_increments(&mut backups, &counted.iter().map(|member| member.file.record()).collect::<Vec<_>>());
     backups
 }
 
 /// Returns the size of the content. The accounts of a zip file have the sizes of its members after compression.
 fn uncompressed_bytes(record: &ArchiveRecord) -> Option<u64> {
+    if let Some(chain) = record.duplicity() {
+        return chain.bytes;
+    }
     match &record.inventory {
         Some(members) if record.packaging().container == Some(Container::Zip) => Some(members.content_bytes),
         _ => Some(record.accounts?.payload_bytes),

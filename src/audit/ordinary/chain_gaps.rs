@@ -11,6 +11,7 @@ use jiff::civil::Weekday;
 use jiff::tz::TimeZone;
 use veritar_core::{base_name_str, counted, escaped_short, parent_path_str, to_u64};
 use veritar_history::document::{ArchiveRecord, ChainPosition};
+use veritar_history::{MaxAge, SeriesTable};
 
 use super::backup::{Backup, Condition};
 use super::levels::is_labelled;
@@ -33,7 +34,13 @@ pub(super) struct ChainGap {
 
 /// Returns the gaps by the position of the backup that follows each. `has_history` says that `backups` includes
 /// deleted ones.
-pub(super) fn find(backups: &[Backup], records: &[ArchiveRecord], has_history: bool) -> BTreeMap<usize, ChainGap> {
+pub(super) fn find(
+    backups: &[Backup],
+    records: &[ArchiveRecord],
+    has_history: bool,
+    table: Option<&SeriesTable>,
+    zone: &TimeZone,
+) -> BTreeMap<usize, ChainGap> {
     let listing = |backup: &Backup| {
         let record = records.get(backup.record?).filter(|_| backup.condition == Condition::Intact)?;
         record.facts.as_ref()?.listing.as_deref()
@@ -43,12 +50,19 @@ pub(super) fn find(backups: &[Backup], records: &[ArchiveRecord], has_history: b
         backups_with_positions
             .filter_map(|(position, backup)| Some((position, backups.get(backup.predecessor?)?, backup)))
     };
-    let interval = |earlier: &Backup, later: &Backup| Some(later.start()?.duration_since(earlier.start()?));
+    let days = table.and_then(|table| table.days);
+    let has_schedule = table.is_none_or(|table| table.max_age != Some(MaxAge::Unlimited));
+    let interval = |earlier: &Backup, later: &Backup| match days {
+        Some(days) => Some(days.time_between(earlier.time?.end, later.time?.end, zone)),
+        None => Some(later.start()?.duration_since(earlier.start()?)),
+    };
+    let is_weekend_between =
+        |previous: &Backup, backup: &Backup| days.is_none() && is_weekend_between(previous, backup);
     let mut intervals: Vec<SignedDuration> =
         increments().filter_map(|(_, previous, backup)| interval(previous, backup)).collect();
     intervals.sort_unstable();
     let median = intervals.get(intervals.len().saturating_sub(1) / 2).copied();
-    let usual = median.filter(|usual| intervals.len() >= MIN_INTERVALS && *usual >= MIN_INTERVAL);
+    let usual = median.filter(|usual| has_schedule && intervals.len() >= MIN_INTERVALS && *usual >= MIN_INTERVAL);
     let has_exclusions =
         backups.iter().filter(|backup| !backup.is_incremental).filter_map(listing).any(|full| full.unchanged > 0);
 

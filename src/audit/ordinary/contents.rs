@@ -48,7 +48,11 @@ pub(crate) fn compared<'b>(backups: &'b [Backup], records: &[ArchiveRecord]) -> 
 pub(super) fn comparable<'b>(backups: &'b [Backup], records: &[ArchiveRecord]) -> Vec<&'b Backup> {
     // An archive that is only named like an incremental one does not say which files it leaves out.
     let shows_all_files = |backup: &Backup| {
-        let facts = backup.record.and_then(|index| records.get(index)).map(ArchiveRecord::facts).unwrap_or_default();
+        let record = backup.record.and_then(|index| records.get(index));
+        if record.is_some_and(ArchiveRecord::hides_restored_files) {
+            return false;
+        }
+        let facts = record.map(ArchiveRecord::facts).unwrap_or_default();
         !backup.is_incremental || facts.link == ChainLink::Incremental || facts.listing.is_some()
     };
     backups

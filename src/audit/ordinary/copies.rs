@@ -7,7 +7,7 @@ use veritar_core::{base_name_str, parent_path_str};
 use veritar_history::document::ArchiveRecord;
 use veritar_history::{Profile, date_in, words_of};
 
-use super::grouping::Group;
+use super::grouping::{File, Group, Member};
 use crate::observations::Observations;
 use crate::options::AuditOptions;
 
@@ -100,6 +100,27 @@ pub(super) fn aliases(groups: &[&Group<'_>], links: &BTreeSet<String>) -> BTreeM
     aliases
 }
 
+/// Removes the files such as `shop-latest.tgz` from a stated series, which only repeat one of its dated archives.
+pub(super) fn take_links<'a>(group: &mut Group<'a>, observed: &Observations) -> Vec<File<'a>> {
+    if group.table.is_none() {
+        return Vec::new();
+    }
+    let may_be_link = |member: &Member<'_>| {
+        let file = member.file.describe();
+        file.receipt.is_none() && (!member.dated.has_dated_path || observed.links.contains(file.path))
+    };
+    let (candidates, originals): (Vec<&Member<'a>>, Vec<_>) =
+        group.members.iter().partition(|member| may_be_link(member));
+    let originals: BTreeSet<_> =
+        originals.iter().filter_map(|member| member.file.record()).map(FileIdentity::of).collect();
+    let records = candidates.iter().filter_map(|member| member.file.record());
+    let twins = records.filter(|record| !record.is_deleted && originals.contains(&FileIdentity::of(record)));
+    let paths: BTreeSet<&str> = twins.map(ArchiveRecord::path).collect();
+
+    let taken = group.members.extract_if(.., |member| paths.contains(member.file.describe().path));
+    taken.map(|member| member.file).collect()
+}
+
 /// Exempts from `--max-age` each series that now and then backs up what another one backs up within that limit, such as
 /// a monthly copy or a backup before an upgrade. It is still audited by its own schedule, so it can hide nothing.
 pub(super) fn exempt_occasional(groups: &mut [Group<'_>], observed: &Observations, options: &AuditOptions) {
@@ -115,7 +136,10 @@ pub(super) fn exempt_occasional(groups: &mut [Group<'_>], observed: &Observation
         let interval = group.shortest_interval();
         // Without a history, a single archive may be the last one of a stopped job that keeps no more.
         let is_occasional = interval.map_or(observed.has_history, |interval| interval > max_age);
-        let Some(own) = Source::of(group).filter(|_| is_occasional) else { continue };
+        if !is_occasional {
+            continue;
+        }
+        let Some(own) = Source::of(group) else { continue };
         // A single copy may be all that a stopped mirror has.
         let is_repeated_copy = |other: &Source<'_>| interval.is_some() && own.is_copy_from(other);
         group.follows_own_schedule = sources.iter().any(|other| own.is_variant_of(other) || is_repeated_copy(other));

@@ -78,11 +78,10 @@ pub(super) struct NameKind {
 
 impl NameKind {
     pub(super) fn of(path: &str, grouping: &Grouping) -> Self {
-        let rule = grouping.rules.iter().find(|rule| rule.matches(path));
         let name = base_name_str(intended_path(path));
         let last_suffix = split_suffix(name).1.rsplit('.').find(|suffix| suffix.starts_with(char::is_alphabetic));
         Self {
-            words: rule.map_or_else(|| words_of(path), |rule| rule.name().to_owned()),
+            words: grouping.stated_name(path).map_or_else(|| words_of(path), str::to_owned),
             last_suffix: last_suffix.map(str::to_owned),
             is_describing: FileName::new(name.as_bytes()).has_inner_suffix(&DESCRIBING_SUFFIXES),
         }

@@ -9,11 +9,12 @@ use jiff::{SignedDuration, Timestamp};
 use veritar_core::base_name_str;
 use veritar_history::document::ArchiveRecord;
 use veritar_history::{
-    BackupFile, DatedBackup, final_path, had_series_name, intended_path, name_before_rejection, short_name,
+    BackupFile, DatedBackup, Grouping, SeriesTable, final_path, had_series_name, intended_path, name_before_rejection,
+    short_name,
 };
 
 use super::failed_files::{NameKind, StoredArchive, replaced_archives};
-use super::{joins, unread};
+use super::{copies, joins, unread};
 use crate::losses::Censuses;
 use crate::observations::{Observations, SkippedFile};
 use crate::options::AuditOptions;
@@ -90,6 +91,9 @@ pub(super) struct Group<'a> {
     pub(super) members: Vec<Member<'a>>,
     /// Whether a receipt or the user has named the series.
     pub(super) is_declared: bool,
+    pub(super) table: Option<&'a SeriesTable>,
+    /// The other names of the files, for each series that would be inferred from them.
+    pub(super) inferred_names: Vec<BTreeSet<String>>,
     pub(super) has_times_of_copy: bool,
     /// Whether all files are of a format that veritar cannot read.
     pub(super) is_unread: bool,
@@ -122,6 +126,13 @@ impl<'a> Group<'a> {
         self.members.iter().any(is_in_name)
     }
 
+    /// Returns the times of the backups inside the newest member, if that is a directory of duplicity.
+    pub(super) fn inner_runs(&self) -> Option<Vec<Timestamp>> {
+        let runs = &self.members.last()?.file.record()?.duplicity()?.runs;
+        let times = runs.iter().filter_map(|seconds| Timestamp::from_second(*seconds).ok());
+        (runs.len() >= self.members.len()).then(|| times.collect())
+    }
+
     /// Returns the shortest time between two runs that are not attempts or copies of each other.
     pub(super) fn shortest_interval(&self) -> Option<SignedDuration> {
         let gaps = self.members.array_windows().filter_map(|[one, next]| Some(next.end()?.duration_since(one.end()?)));
@@ -135,8 +146,23 @@ impl<'a> Group<'a> {
             let parts = name.split('*').map(|part| part.trim_matches(['.', '-', '_']));
             parts.filter(|part| !part.is_empty()).map(str::to_owned).collect()
         };
-        let masked = joins::with_wildcards(&self.name, pattern);
-        self.is_named(pattern) || (pattern.contains('*') && fixed_parts(pattern) == fixed_parts(&masked))
+        let fits = |name: &str| fixed_parts(pattern) == fixed_parts(&joins::with_wildcards(name, pattern));
+        self.is_named(pattern) || (pattern.contains('*') && (fits(&self.name) || self.is_inferred_as(fits)))
+    }
+
+    /// Whether all files have another name that `is_meant` accepts.
+    fn is_inferred_as(&self, is_meant: impl Fn(&str) -> bool) -> bool {
+        !self.inferred_names.is_empty()
+            && self.inferred_names.iter().all(|names| names.iter().any(|name| is_meant(name)))
+    }
+
+    /// Whether this is a job of a series in which another job has a newer backup.
+    pub(super) fn follows_other_job(&self) -> bool {
+        self.follows_own_schedule && self.whole_name.is_some()
+    }
+
+    pub(super) fn is_ignored_by_table(&self) -> bool {
+        self.table.is_some_and(|table| table.is_ignored)
     }
 
     pub(super) fn matches_any(&self, patterns: &[String]) -> bool {
@@ -145,12 +171,19 @@ impl<'a> Group<'a> {
 
     /// Whether `name` is the name of the series, or its short form, such as `shop` for `shop-*.sql.gz`.
     fn is_named(&self, name: &str) -> bool {
-        name == self.name || name == self.series_name() || name == short_name(&self.name)
+        name == self.name
+            || name == self.series_name()
+            || name == short_name(&self.name)
+            || self.table.is_some_and(|table| table.name == name)
+            || self.is_inferred_as(|other| other == name)
     }
 
     /// Whether `name` refers to the series, or referred to some of its files in an earlier release.
     pub(super) fn is_meant_by(&self, name: &str) -> bool {
-        self.is_named(name) || self.members.iter().any(|member| member.had_name(name))
+        self.is_named(name)
+            || self.inferred_names.iter().any(|names| names.contains(name))
+            || (self.inferred_names.len() > 1 && self.matches(name))
+            || self.members.iter().any(|member| member.had_name(name))
     }
 
     /// Whether `names` cover the whole series.
@@ -201,23 +234,59 @@ pub(super) fn group<'a>(
 
     let mut groups = groups_of(&files, &replaced, options);
     groups.retain(|group| group.members.iter().any(|member| is_backup(&member.file)));
-    let unread = groups_of(&others, &replaced, options).into_iter().filter(|group| unread::is_series(group, options));
-    groups.extend(unread.map(|group| Group { is_unread: true, ..group }));
+    let mut unread = groups_of(&others, &replaced, options);
+    // A pattern such as `shop-*` also matches the sidecar files of its archives.
+    let tables: BTreeSet<&String> = groups.iter().filter_map(|group| Some(&group.table?.name)).collect();
+    unread.retain(|group| {
+        unread::is_series(group, options) && group.table.is_none_or(|table| !tables.contains(&table.name))
+    });
+    groups.extend(unread.into_iter().map(|group| Group { is_unread: true, ..group }));
+    let links: Vec<File<'a>> = groups.iter_mut().flat_map(|group| copies::take_links(group, observed)).collect();
+    groups.extend(inferred_groups(&links, options));
+
     let joined = joins::join_chains(named(groups), options, censuses);
     labelled(joined.into_iter().flat_map(joins::divide_by_database).collect())
 }
 
 /// Each group still has its key as its name.
-fn groups_of<'a>(files: &[File<'a>], replaced: &BTreeMap<&str, &'a str>, options: &AuditOptions) -> Vec<Group<'a>> {
+fn groups_of<'a>(files: &[File<'a>], replaced: &BTreeMap<&str, &'a str>, options: &'a AuditOptions) -> Vec<Group<'a>> {
+    let mut groups = grouped_by(&options.grouping, files, replaced, options);
+    for group in groups.iter_mut().filter(|group| group.is_declared) {
+        let mut paths = group
+            .members
+            .iter()
+            .rev()
+            .map(|member| replaced.get(member.file.path()).copied().unwrap_or(member.file.describe().path));
+        group.table = paths.find_map(|path| options.grouping.tables.of(path));
+    }
+    groups
+}
+
+pub(super) fn inferred_groups<'a>(files: &[File<'a>], options: &AuditOptions) -> Vec<Group<'a>> {
+    grouped_by(
+        &Grouping { zone: options.grouping.zone.clone(), ..Grouping::default() },
+        files,
+        &BTreeMap::new(),
+        options,
+    )
+}
+
+fn grouped_by<'a>(
+    grouping: &Grouping,
+    files: &[File<'a>],
+    replaced: &BTreeMap<&str, &'a str>,
+    options: &AuditOptions,
+) -> Vec<Group<'a>> {
     let describe = |file: &File<'a>| BackupFile {
         path: replaced.get(file.path()).copied().unwrap_or(file.describe().path),
         ..file.describe()
     };
     let described: Vec<BackupFile<'_>> = files.iter().map(describe).collect();
     let member = |dated: DatedBackup| Some(Member { file: *files.get(dated.index)?, dated });
-    let all = options.grouping.series(&described, options.restore_time).into_iter();
+    let all = grouping.series(&described, options.restore_time).into_iter();
     all.map(|series| Group {
         name: series.key,
+        inferred_names: series.inferred_keys,
         members: series.backups.into_iter().filter_map(member).collect(),
         is_declared: series.is_declared,
         has_times_of_copy: series.has_times_of_copy,
@@ -237,6 +306,12 @@ fn named(mut groups: Vec<Group<'_>>) -> Vec<Group<'_>> {
         let file_pattern = base_name_str(&group.name);
         let is_clear = uses.get(file_pattern) == Some(&1) && file_pattern.contains(char::is_alphanumeric);
         group.name = if is_clear { file_pattern } else { &group.name }.replace('#', "*");
+    }
+
+    let current: BTreeSet<String> = groups.iter().map(|group| group.name.clone()).collect();
+    for names in groups.iter_mut().flat_map(|group| &mut group.inferred_names) {
+        let spellings = names.iter().flat_map(|key| [key, base_name_str(key)]).map(|key| key.replace('#', "*"));
+        *names = spellings.filter(|name| !current.contains(name)).collect();
     }
     groups
 }

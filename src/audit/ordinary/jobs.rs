@@ -53,6 +53,8 @@ pub(super) fn divide(group: Group<'_>) -> Vec<Group<'_>> {
             label,
             members,
             is_declared: group.is_declared,
+            table: group.table,
+            inferred_names: group.inferred_names.clone(),
             has_times_of_copy: group.has_times_of_copy,
             is_unread: group.is_unread,
             whole_name: Some(group.name.clone()),

@@ -167,7 +167,9 @@ pub(super) fn divide_by_database(group: Group<'_>) -> Vec<Group<'_>> {
     turns.dedup();
     let recurs = |name: &&String| turns.iter().filter(|other| other == name).count() > 1;
     let names: BTreeSet<&String> = turns.iter().filter(recurs).collect();
-    if group.is_declared || names.len() < 2 {
+    // A table states which files a job writes, and no pattern could tell these dumps apart.
+    let has_receipts = group.records().any(|(_, record)| record.receipt.is_some());
+    if (group.is_declared && (group.table.is_none() || has_receipts)) || names.len() < 2 {
         return vec![group];
     }
 
@@ -179,6 +181,9 @@ pub(super) fn divide_by_database(group: Group<'_>) -> Vec<Group<'_>> {
             name: format!("{} ({name})", group.name),
             members,
             whole_name: Some(group.name.clone()),
+            table: group.table,
+            is_declared: group.is_declared,
+            inferred_names: group.inferred_names.clone(),
             ..Group::default()
         }
     };

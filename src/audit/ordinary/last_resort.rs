@@ -1,6 +1,6 @@
 //! Says what a restore of a series loses, and finds the best restore if no backup passes.
 
-use veritar_core::{human_duration, shell_quoted};
+use veritar_core::{code, human_duration, shell_quoted};
 use veritar_history::document::ArchiveRecord;
 use veritar_history::name_before_rejection;
 use veritar_steps::rescue;
@@ -30,6 +30,9 @@ impl Series {
 
     /// Describes what a restore loses. Returns `None` if the series is ready, or if that cannot be said.
     pub(crate) fn loss(&self, records: &[ArchiveRecord], options: &AuditOptions) -> Option<String> {
+        if self.backups.is_empty() {
+            return None;
+        }
         let chain = self.best_chain();
         let Some((first, last)) = chain.first().zip(chain.last()) else {
             return self.loss_without_steps(records, options);
@@ -43,6 +46,9 @@ impl Series {
         }
         if let Some(loss) = self.unrestored_losses().find(|loss| loss.is_severe) {
             text += &format!(", and those of {} after {}", loss.subject(), loss.last.time.strftime("%Y-%m-%d"));
+        }
+        if self.findings.iter().any(|finding| *finding.code == code::RULE_MISSING) && self.fallback().is_none() {
+            text += ", and the required files that are missing";
         }
         if first.is_incremental {
             text += &format!(", and the older files unless {} is a full backup", first.name());

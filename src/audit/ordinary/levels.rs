@@ -107,9 +107,12 @@ pub(super) fn extents(group: &Group<'_>, members: &[&Member<'_>], options: &Audi
         let looks_incremental = member.file.describe().receipt.is_some_and(|receipt| receipt.looks_incremental);
         let has_members = record.is_some_and(|record| !record.packaging().is_single_file());
 
-        let extent = match recorded_extent(member, has_levels, options) {
+        let stated = stated_level(group, member.file.describe().path, options);
+        let extent = match recorded_extent(member, stated, has_levels, options) {
             Some(extent) => extent,
             None if is_declared_full || options.series.full.iter().any(|full| full == name) => Extent::Full,
+            None if stated == Some(Level::Full) => Extent::Full,
+            None if stated == Some(Level::Incremental) => Extent::Incremental,
             None if has_levels && member.dated.level == Some(Level::Incremental) => Extent::Incremental,
             None if has_members && (has_own_sign || (is_declared_incremental && member.dated.level.is_none())) => {
                 if content.is_some_and(shows_all_files) {
@@ -140,20 +143,31 @@ pub(super) fn extents(group: &Group<'_>, members: &[&Member<'_>], options: &Audi
     extents
 }
 
+/// Returns the level that the table of `group` gives to the archive at `path`.
+pub(super) fn stated_level(group: &Group<'_>, path: &str, options: &AuditOptions) -> Option<Level> {
+    let table = group.table.filter(|table| !table.full.is_empty())?;
+    Some(if options.grouping.tables.matches(&table.full, path) { Level::Full } else { Level::Incremental })
+}
+
 /// Returns the extent that a receipt or the listings of tar state.
-fn recorded_extent(member: &Member<'_>, has_levels: bool, options: &AuditOptions) -> Option<Extent> {
+fn recorded_extent(
+    member: &Member<'_>,
+    stated: Option<Level>,
+    has_levels: bool,
+    options: &AuditOptions,
+) -> Option<Extent> {
     let record = member.file.record()?;
     let (facts, chain) = (record.facts(), record.receipt.as_ref().and_then(|receipt| receipt.chain.as_deref()));
     let is_incremental_by_receipt = chain.is_some_and(|chain| chain.is_incremental);
     let is_declared_full = options.series.full.iter().any(|full| full == record.file_name());
-    let is_incremental = match is_declared_full.then_some(Level::Full).or(member.dated.level) {
+    let is_incremental = match is_declared_full.then_some(Level::Full).or(stated).or(member.dated.level) {
         // tar's snapshot file is better evidence than a name, and also tells exclusions from unchanged files.
         _ if chain.is_some_and(|chain| chain.snapshot.is_some()) => is_incremental_by_receipt,
         _ if facts.link == ChainLink::Incremental && chain.is_some_and(|chain| !chain.is_incremental) => false,
         Some(Level::Full) if may_only_exclude_files(&facts) || accepts_exclusions(options) => false,
         _ if facts.link == ChainLink::Incremental || is_incremental_by_receipt => true,
         // A listing does not show the files that tar was given by name.
-        Some(Level::Incremental) if has_levels => return None,
+        Some(Level::Incremental) if has_levels && member.dated.level == Some(Level::Incremental) => return None,
         _ if facts.listing.is_some() => false,
         _ => return None,
     };

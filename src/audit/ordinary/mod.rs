@@ -16,6 +16,8 @@ mod cluster_signs;
 mod contents;
 mod copies;
 mod dispensable;
+mod drafts;
+mod expected;
 mod failed_files;
 mod frozen;
 mod grouping;
@@ -33,10 +35,13 @@ mod trends;
 mod unread;
 
 pub(crate) use dispensable::dispensable_records;
+pub use drafts::Draft;
+pub(crate) use expected::overlap;
 pub use failed_files::include_failed_backups;
 pub(crate) use lost_files::COMPARED_BACKUPS;
 pub(crate) use newest::ChainSearch;
 pub use newest::NewestChain;
+pub(crate) use unread::may_be_backup;
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -45,7 +50,7 @@ use veritar_core::Finding;
 use veritar_core::code::{self, Severity};
 use veritar_history::cluster::AuditedArchive as _;
 use veritar_history::document::{ArchiveRecord, Overall};
-use veritar_history::{Loss, date_in};
+use veritar_history::{AgeLimit, Loss, SeriesTable, date_in};
 
 use crate::alarms::warns_of_loss;
 use crate::details::Details;
@@ -64,8 +69,16 @@ pub(crate) use contents::SeriesContents;
 pub struct SeriesAudit {
     /// The series that were checked, in the order of their names. Those that must be restored first come first.
     pub listed: Vec<Series>,
-    /// Whether the listed series count for the verdict of the audit.
-    pub are_counted: bool,
+    /// The number of listed series that count for the verdict of the audit. They come first.
+    counted: usize,
+    /// The proposed tables, if the options ask for them.
+    pub drafts: Vec<Draft>,
+    /// The warnings about values of `--group` and tables that seem to be wrong.
+    pub warnings: Vec<String>,
+    /// The values of `--series` that match no series.
+    pub unknown_selections: Vec<String>,
+    /// The record indexes of the archives that `--series` leaves out.
+    unselected: BTreeSet<usize>,
     /// The names in [`SeriesOptions`](crate::SeriesOptions) that match no series.
     pub unknown_names: Vec<String>,
     /// The files that are not backups, and belong to no series.
@@ -81,18 +94,33 @@ pub struct SeriesAudit {
 impl SeriesAudit {
     /// Returns the series that count for the verdict.
     pub fn counted(&self) -> &[Series] {
-        if self.are_counted { &self.listed } else { &[] }
+        &self.listed[..self.counted]
+    }
+
+    pub(crate) fn uncounted(&self) -> &[Series] {
+        &self.listed[self.counted..]
+    }
+
+    /// Whether the record at `index` is of a series that the user has selected.
+    pub fn is_selected(&self, index: usize) -> bool {
+        !self.unselected.contains(&index)
     }
 
     /// Returns the verdict that the audit gives the record at `index`.
     pub fn verdict_of(&self, index: usize, record: &ArchiveRecord) -> Overall {
-        if self.accepted.contains(&index) { Overall::Pass } else { record.verdict }
+        if self.accepted.contains(&index) {
+            Overall::Pass
+        } else if record.is_cold {
+            Overall::Inconclusive
+        } else {
+            record.verdict
+        }
     }
 
     /// Returns the record at `index` as reports show it. An archive of a series needs no rules to pass.
     pub fn as_reported(&self, index: usize, mut record: ArchiveRecord) -> ArchiveRecord {
+        record.verdict = self.verdict_of(index, &record);
         if self.accepted.contains(&index) {
-            record.verdict = Overall::Pass;
             for finding in
                 record.findings.iter_mut().filter(|finding| veritar_history::cluster::doubts_only_completeness(finding))
             {
@@ -115,7 +143,7 @@ impl SeriesAudit {
 /// The result for one series.
 #[derive(Debug)]
 pub struct Series {
-    /// The name of the series in its receipts, or else the name of its files with `*` in place of the date.
+    /// The name of the series in its receipts or its table, or else that of its files with `*` in place of the date.
     pub name: String,
     /// Whether the newest backup can be restored.
     pub verdict: Readiness,
@@ -142,10 +170,39 @@ pub struct Series {
     /// The usual number of days between two backups, if they follow a schedule.
     pub(crate) interval_days: Option<i64>,
     /// The age that the newest backup may have, or `None` if its age was not checked.
-    pub(crate) max_age: Option<SignedDuration>,
+    pub(crate) age_limit: Option<AgeLimit>,
+    pub(crate) table: Option<SeriesTable>,
+    /// The table that would settle a finding which rests on a guess.
+    pub(crate) draft: Option<Draft>,
 }
 
 impl Series {
+    /// Returns a stated series of which nothing can be checked, because of `finding`.
+    fn without_backups(table: &SeriesTable, finding: Finding, options: &AuditOptions) -> Self {
+        let is_overlap = *finding.code == code::AUDIT_SERIES_OVERLAP;
+        let findings =
+            vec![if is_overlap { finding } else { options.for_series(Some(table)).severities.apply(finding) }];
+        Self {
+            name: table.name.clone(),
+            verdict: Readiness::of(&findings, options.fail_on_warning),
+            findings,
+            table: Some(table.clone()),
+            muted: BTreeSet::new(),
+            is_being_written: false,
+            label: String::new(),
+            backups: Vec::new(),
+            to_restore: Vec::new(),
+            is_of_cluster: false,
+            restored_with: None,
+            losses: Vec::new(),
+            hidden_losses: Vec::new(),
+            contents: None,
+            interval_days: None,
+            age_limit: None,
+            draft: None,
+        }
+    }
+
     /// Returns the record indexes of the newest archive and of the archives to restore.
     pub fn selected(&self) -> BTreeSet<usize> {
         self.newest().into_iter().chain(self.best_chain()).filter_map(|backup| backup.record).collect()
@@ -196,7 +253,7 @@ impl Series {
 
     /// Adds a finding that comes from a comparison with other series.
     fn add(&mut self, finding: Finding, options: &AuditOptions) {
-        self.findings.push(options.severities.apply(finding));
+        self.findings.push(options.for_series(self.table.as_ref()).severities.apply(finding));
         self.verdict = self.verdict.max(Readiness::of(&self.findings, options.fail_on_warning));
     }
 
@@ -241,6 +298,8 @@ pub(crate) struct AllSeries<'a> {
     groups: Vec<(Group<'a>, Option<ClusterSign>)>,
     /// The record indexes of the archives that the user has declared not to be the backups of a cluster.
     not_clusters: BTreeSet<usize>,
+    /// The error for each table that shares a file with another, by its name.
+    overlaps: BTreeMap<&'a str, Finding>,
 }
 
 impl<'a> AllSeries<'a> {
@@ -256,6 +315,7 @@ impl<'a> AllSeries<'a> {
         };
         let mut groups: Vec<_> =
             grouping::group(records, observed, options, censuses).into_iter().flat_map(jobs::divide).collect();
+        let overlaps = expected::overlaps(&groups, &options.grouping.tables);
         copies::exempt_occasional(&mut groups, observed, options);
         let mut groups: Vec<_> = groups.into_iter().map(with_sign).collect();
         groups.sort_by(|(first, _), (second, _)| first.name.cmp(&second.name));
@@ -273,7 +333,14 @@ impl<'a> AllSeries<'a> {
                 *sign = None;
             }
         }
-        Self { records, observed, options, groups, not_clusters }
+        Self { records, observed, options, groups, not_clusters, overlaps }
+    }
+
+    /// Returns the record indexes of the archives in cold storage whose series has a newer one outside of it.
+    pub(crate) fn older_cold_archives(&self) -> BTreeSet<usize> {
+        let groups = self.groups.iter().map(|(group, _)| group);
+        let continued = groups.filter(|group| group.records().last().is_some_and(|(_, newest)| !newest.is_cold));
+        continued.flat_map(Group::records).filter(|(_, record)| record.is_cold).map(|(index, _)| index).collect()
     }
 
     pub(crate) fn not_clusters(&self) -> &BTreeSet<usize> {
@@ -284,21 +351,27 @@ impl<'a> AllSeries<'a> {
     /// one.
     pub(crate) fn audit(&self, has_cluster: bool, details: &dyn Details) -> SeriesAudit {
         let options = self.options;
-        let expects_cluster = has_cluster || options.requires_cluster();
-        let mut audit =
-            SeriesAudit { are_counted: options.series.counts_all || !expects_cluster, ..SeriesAudit::default() };
-
+        let mut audit = SeriesAudit { warnings: self.unused_statements(), ..SeriesAudit::default() };
+        let mut own_groups = Vec::new();
         let is_cluster_certain = self.groups.iter().any(|(_, sign)| matches!(sign, Some(ClusterSign::Proof(_))));
         let aliases = self.aliases();
         for (group, sign) in &self.groups {
+            if !self.is_selected(group) {
+                audit.unselected.extend(group.records().map(|(index, _)| index));
+                continue;
+            }
             let is_in_cluster = |(index, record): (usize, &ArchiveRecord)| self.is_in_cluster(index, record);
             if !is_cluster_certain && group.records().any(is_in_cluster) {
                 audit.guessed_clusters.push(group.name.clone());
             }
-            if !self.has_own_backups(group, has_cluster && sign.is_some()) {
+            let has_overlap = group.table.is_some_and(|table| self.overlaps.contains_key(&*table.name));
+            if has_overlap || !self.has_own_backups(group, has_cluster && sign.is_some()) {
                 continue;
             }
             let is_alias = group.records().any(|(index, _)| aliases.contains_key(&index));
+            if !is_alias {
+                own_groups.push(group);
+            }
             match self.why_left_out(group).or(is_alias.then_some("it is a link to another archive, or a copy of it")) {
                 Some(reason) => audit.left_out.push((group.name.clone(), reason)),
                 None => match checks::check_series(group, *sign, self.records, self.observed, options, details) {
@@ -312,9 +385,37 @@ impl<'a> AllSeries<'a> {
                 },
             }
         }
+        audit.listed.extend(self.unusable_tables(&audit.listed));
+        audit.listed.sort_by(|first, second| first.name.cmp(&second.name));
         self.compare_series(&mut audit.listed, details);
+        self.add_advice(&mut audit.listed);
+        if options.series.wants_drafts {
+            audit.drafts = self.drafts(&own_groups, &audit.listed);
+        }
         steps::coordinate(&mut audit.listed, self.records);
+        audit.listed.sort_by_key(|series| !self.is_counted(series, has_cluster));
+        audit.counted = audit.listed.partition_point(|series| self.is_counted(series, has_cluster));
 
+        self.add_leftovers(&mut audit, aliases);
+        self.add_unknown_names(&mut audit);
+        audit
+    }
+
+    fn is_selected(&self, group: &Group<'_>) -> bool {
+        let selected = &self.options.series.selected;
+        selected.is_empty() || selected.iter().any(|name| group.is_meant_by(name))
+    }
+
+    /// Next to a cluster, a series only counts if the user has stated it or asked for it.
+    fn is_counted(&self, series: &Series, has_cluster: bool) -> bool {
+        let options = self.options;
+        let is_requested = options.series.counts_all || !options.series.selected.is_empty();
+        let is_stated = series.table.is_some() && options.clusters.is_empty();
+        is_requested || is_stated || !(has_cluster || options.requires_cluster())
+    }
+
+    /// Adds the files that belong to no series, and the archives that pass without rules.
+    fn add_leftovers(&self, audit: &mut SeriesAudit, aliases: BTreeMap<usize, usize>) {
         let files = self.groups.iter().flat_map(|(group, _)| &group.members).map(|member| member.file);
         let in_series: BTreeSet<&str> =
             files.filter(|file| file.record().is_none()).map(grouping::File::path).collect();
@@ -329,13 +430,20 @@ impl<'a> AllSeries<'a> {
                 audit.accepted.insert(alias);
             }
         }
+    }
+
+    fn add_unknown_names(&self, audit: &mut SeriesAudit) {
+        let options = self.options;
+        let is_unknown = |name: &&String| !self.groups.iter().any(|(group, _)| group.is_meant_by(name));
+        let is_unlisted = |name: &&String| audit.listed.iter().all(|series| series.name != **name);
+        audit.unknown_selections =
+            options.series.selected.iter().filter(is_unknown).filter(is_unlisted).cloned().collect();
 
         let names = options.series.ignored.iter().chain(&options.series.not_clusters);
-        let is_known = |name: &&String| self.groups.iter().any(|(group, _)| group.is_meant_by(name));
-        audit.unknown_names = names.filter(|name| !is_known(name)).cloned().collect();
+        let has_no_table = |name: &&String| options.grouping.tables.iter().all(|table| table.name != **name);
+        audit.unknown_names = names.filter(is_unknown).filter(has_no_table).cloned().collect();
         let is_unused = |name: &&String| !self.groups.iter().any(|(group, _)| group.matches(name));
         audit.unknown_names.extend(options.series.incremental.iter().filter(is_unused).cloned());
-        audit
     }
 
     /// Returns the record index of each link or copy that is no series of its own, with that of its original.
@@ -357,6 +465,9 @@ impl<'a> AllSeries<'a> {
 
     fn why_left_out(&self, group: &Group<'_>) -> Option<&'static str> {
         let records = || group.records().map(|(_, record)| record);
+        if group.is_ignored_by_table() {
+            return Some("its table has `ignore = true`");
+        }
         if group.is_named_in(&self.options.series.ignored) {
             return Some("left out with --ignore-series");
         }

@@ -17,6 +17,9 @@ use super::{AllSeries, Backup, checks};
 /// The findings about missing and damaged links of a chain.
 const ABOUT_LINKS: [&Code; 3] = [&code::AUDIT_CHAIN_GAP, &code::AUDIT_NEWEST_FAILED, &code::AUDIT_NEWEST_UNCHECKED];
 
+/// The findings about what a table states.
+const ABOUT_TABLES: [&Code; 3] = [&code::RULE_MISSING, &code::AUDIT_REQUIRED_UNKNOWN, &code::AUDIT_LEVEL_CONTRADICTED];
+
 /// The archives that the newest backup of a series needs.
 #[derive(Debug, Default)]
 pub struct NewestChain {
@@ -37,11 +40,11 @@ pub(crate) struct ChainSearch {
 }
 
 impl AllSeries<'_> {
-    /// Finds the newest backup that each series has in each of the `directories`, even if it is broken.
-    pub(crate) fn newest_chains(&self, directories: &[String]) -> ChainSearch {
+    /// Finds the newest backup that each series has in each searched directory, even if it is broken.
+    pub(crate) fn newest_chains(&self) -> ChainSearch {
         let aliases = self.aliases();
         let mut search = ChainSearch::default();
-        for (group, _) in &self.groups {
+        for (group, _) in self.groups.iter().filter(|(group, _)| !group.is_ignored_by_table()) {
             if let Some(original) = group.records().find_map(|(index, _)| aliases.get(&index)) {
                 // If only one of the two were read, they would no longer look alike.
                 search.needed.extend(group.records().map(|(index, _)| index).chain([*original]));
@@ -49,7 +52,7 @@ impl AllSeries<'_> {
             }
 
             let first_chain = search.chains.len();
-            for end in self.ends_of(group, directories).into_iter().rev() {
+            for end in self.ends_of(group).into_iter().rev() {
                 let is_link = |chain: &NewestChain| {
                     group.members[end].file.index().is_some_and(|index| chain.positions.contains(&index))
                 };
@@ -65,9 +68,9 @@ impl AllSeries<'_> {
 
     /// Returns the position of the newest member in each directory. If its size shows that it is damaged, the older
     /// ones count too, up to the first that may be intact.
-    fn ends_of(&self, group: &Group<'_>, directories: &[String]) -> BTreeSet<usize> {
+    fn ends_of(&self, group: &Group<'_>) -> BTreeSet<usize> {
         let mut ends = BTreeSet::new();
-        for directory in directories {
+        for directory in &self.observed.directories {
             for (position, member) in group.members.iter().enumerate().rev() {
                 let Some(record) = member.file.record() else { continue };
                 let is_unfinished = position > 0 && member.file.is_being_written(self.options.restore_time);
@@ -99,11 +102,14 @@ impl AllSeries<'_> {
             search.needed.extend(self.possible_bases(group, newest));
         }
 
-        let is_about_chain = |finding: &&Finding| newest.is_incremental && ABOUT_LINKS.contains(&finding.code);
+        let is_about_chain = |finding: &&Finding| {
+            ABOUT_TABLES.contains(&finding.code) || (newest.is_incremental && ABOUT_LINKS.contains(&finding.code))
+        };
+        let overlap = group.table.and_then(|table| self.overlaps.get(&*table.name));
         let has_weak_time = newest.time.is_none_or(|time| time.source == TimeSource::File);
         search.chains.push(NewestChain {
             positions,
-            findings: series.findings.iter().filter(is_about_chain).cloned().collect(),
+            findings: series.findings.iter().filter(is_about_chain).chain(overlap).cloned().collect(),
             chosen_by_file_time_among: (has_weak_time && group.members.len() > 1).then_some(group.members.len()),
         });
     }

@@ -107,6 +107,7 @@ pub(super) fn ratios(backups: &[Backup], newest: &ArchiveRecord, records: &[Arch
         // A small incremental backup is no fair sample. Ransomware changes most files, which makes the next one large.
         let is_representative = content_bytes >= MIN_BYTES_FOR_RATIO && !is_much_smaller(content_bytes, full_bytes);
         if is_representative
+            && record.duplicity().is_none()
             && compressions(record) == compressions(newest)
             && let Some(value) = content_bytes.saturating_mul(PERCENT).checked_div(backup.bytes)
         {

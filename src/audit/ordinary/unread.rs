@@ -16,7 +16,7 @@ const MIN_BYTES: u64 = 16 << 10;
 const OTHER_SUFFIXES: &str =
     "csv docx eml gif heic htm html jpeg jpg mkv mov mp3 mp4 notes out pdf png prom snar tsv wav xlsx xml";
 
-pub(super) fn may_be_backup(path: &str) -> bool {
+pub(crate) fn may_be_backup(path: &str) -> bool {
     let is_other = |suffix: &str| {
         is_describing_suffix(suffix) || OTHER_SUFFIXES.split(' ').any(|other| other.eq_ignore_ascii_case(suffix))
     };

@@ -18,11 +18,11 @@ use crate::ordinary::{Backup, Condition};
 #[derive(Debug, Serialize, JsonSchema)]
 #[schemars(rename = "Series")]
 pub(crate) struct SeriesDocument<'a> {
-    /// The name of the series in its receipts, or else the name of its files with `*` in place of the date.
+    /// The name of the series in its receipts or its table, or else that of its files with `*` in place of the date.
     name: &'a str,
     /// `ready`, `not-ready` or `undecided`.
     verdict: &'static str,
-    /// Whether the series counts for the verdict of the audit. Next to a cluster, that needs `--all-series`.
+    /// Whether the series counts for the verdict of the audit. Next to a cluster, that needs a table or an option.
     counted: bool,
     /// The name of the newest archive, as in `history`. Absent if all archives were deleted.
     #[serde(skip_serializing_if = "Option::is_none")]
@@ -30,9 +30,18 @@ pub(crate) struct SeriesDocument<'a> {
     /// The usual number of days between two backups. Absent if the backups follow no schedule.
     #[serde(skip_serializing_if = "Option::is_none")]
     interval_days: Option<i64>,
-    /// The age that the newest backup may have, from `--max-age` or from the schedule. Absent if any age was accepted.
+    /// The age that the newest backup may have. Absent if any age was accepted.
     #[serde(skip_serializing_if = "Option::is_none")]
     max_age_seconds: Option<i64>,
+    /// The days that add to the age, such as `mon-fri`. Absent if all days do.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    days: Option<String>,
+    /// The name of the table in the configuration that applies to the series.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    table: Option<&'a str>,
+    /// A table in TOML, if a finding rests on a guess that the user can replace with a statement.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    proposed_table: Option<String>,
     findings: Vec<Finding>,
     /// The archives of the newest good backup, even if the series is not ready. For an incremental backup, the list
     /// begins with its full backup.
@@ -82,10 +91,13 @@ impl<'a> SeriesDocument<'a> {
         Self {
             name: &series.name,
             verdict: series.verdict.as_str(),
-            counted: audit.series.are_counted,
+            counted: audit.series.uncounted().iter().all(|other| other.name != series.name),
             newest: series.newest().map(|newest| &*newest.path),
             interval_days: series.interval_days,
-            max_age_seconds: series.max_age.map(|max_age| max_age.as_secs()),
+            max_age_seconds: series.age_limit.map(|limit| limit.max_age.as_secs()),
+            days: series.age_limit.and_then(|limit| Some(limit.days?.to_string())),
+            table: series.table.as_ref().map(|table| &*table.name),
+            proposed_table: series.draft.as_ref().map(ToString::to_string),
             findings: series.findings.iter().map(Finding::from).collect(),
             to_restore: series.restored().map(|backup| &*backup.path).collect(),
             lost_seconds: series.lost_time(now).map(|lost| lost.as_secs()),

@@ -39,6 +39,10 @@ pub(crate) fn write_series(
     for series in &shown {
         write_status(out, series, audit, records)?;
         write_findings(out, series, options, &mut explained)?;
+        if let Some(draft) = &series.draft {
+            out.prose("  ", "To state what you expect, adjust this table and add it to veritar.toml:")?;
+            draft.to_string().lines().try_for_each(|line| writeln!(out, "    {line}"))?;
+        }
         if let Some(loss) = series.loss(records, &audit.options) {
             out.headline(&format!("{YELLOW}A restore loses{YELLOW:#} "), &format!("{}.", escaped_message(&loss)))?;
         }
@@ -62,9 +66,7 @@ pub(crate) fn write_series(
         return Ok(());
     }
 
-    if !audit.series.are_counted {
-        write_uncounted(out, &audit.series.listed, options)?;
-    }
+    write_uncounted(out, audit.series.uncounted(), options)?;
     for (name, reason) in &audit.series.left_out {
         out.headline(&format!("  ignored series {}: ", escaped(name.as_bytes())), reason)?;
     }
@@ -101,6 +103,9 @@ fn write_status(out: &mut dyn TextWriter, series: &Series, audit: &Audit, record
 
 /// Says how many archives a series has, where they are, and how often they are made.
 fn describe_history(series: &Series) -> String {
+    if series.backups.is_empty() && series.verdict == Readiness::Undecided {
+        return "not checked".to_owned();
+    }
     let mut text = counted(series.existing().count(), "archive");
     let directories: BTreeSet<&str> = series.existing().map(|backup| parent_path_str(&backup.path)).collect();
     if directories.len() > 1 {
@@ -230,13 +235,14 @@ fn write_hints(out: &mut dyn TextWriter, audit: &Audit, options: AuditTextOption
 
     let counted = audit.series.counted();
     if audit.options.max_age.is_none() {
-        let ready = || counted.iter().filter(|series| series.verdict == Readiness::Ready);
-        for series in ready().filter(|series| series.max_age.is_none()).take(MAX_UNCOUNTED) {
+        let has_no_limit = |series: &&Series| series.table.as_ref().is_none_or(|table| table.max_age.is_none());
+        let ready = || counted.iter().filter(|series| series.verdict == Readiness::Ready).filter(has_no_limit);
+        for series in ready().filter(|series| series.age_limit.is_none()).take(MAX_UNCOUNTED) {
             let name = escaped(series.name.as_bytes());
             out.prose("", &format!("The age of {name} was not checked, because it has no schedule yet."))?;
         }
         if ready().next().is_some() {
-            out.prose("", "Use --max-age to set your own limit for the age of the newest backups.")?;
+            out.prose("", "Use --max-age to limit the age, or --print-config to state each schedule.")?;
         }
     }
     if options.has_steps && options.is_brief(out) && counted.iter().any(|series| !series.to_restore.is_empty()) {

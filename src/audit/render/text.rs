@@ -250,7 +250,9 @@ fn total_line(audit: &Audit, records: &[ArchiveRecord]) -> String {
     let mut totals = Vec::new();
     if !of_sets.is_empty() {
         totals.push(format!("{}: {}", counted(of_sets.len(), "cluster"), count_verdicts(&of_sets)));
-    } else if audit.options.requires_cluster() || !audit.series.are_counted {
+    } else if audit.options.requires_cluster()
+        || (of_series.is_empty() && !(audit.ignored.is_empty() && audit.series.uncounted().is_empty()))
+    {
         totals.push("0 clusters: no cluster backups found".to_owned());
     }
     if !of_series.is_empty() {

@@ -5,14 +5,16 @@
 
 use std::io;
 use std::path::PathBuf;
+use std::sync::Arc;
 
 use blake3::Hasher;
+use veritar_history::{SeriesTable, SeriesTables};
 use veritar_io::{ArchivePath, file_version, hash_file_times, hash_file_times_if_exists};
 use veritar_verify::{
     FolderChecksums, HashAlgorithms, ReadOptions, RuleSelection, VerifyOptions, records_in_shared_lists, sidecar_paths,
 };
 
-use super::encoding;
+use super::{Results, encoding};
 
 /// The directory in which the containers of a distributed audit job receive their secret files.
 pub const JOB_FILES: &str = "/run/secrets/veritar";
@@ -32,6 +34,33 @@ pub struct ReadSettings<'a> {
     pub secret_key_files: &'a [PathBuf],
     /// Whether the passphrase comes from a command, a credential or a file descriptor, and so may differ in each run.
     pub has_changing_secret: bool,
+}
+
+impl Results {
+    /// Makes this run verify an archive again if its stored result says nothing about one of the `watched` files, or
+    /// about what the table of its series asks for.
+    #[must_use]
+    pub fn expecting(self, watched: &[String], tables: &Arc<SeriesTables>) -> Self {
+        Self { watched: watched.to_vec(), tables: Arc::clone(tables), ..self }
+    }
+
+    pub(super) fn version(&self, archive: &ArchivePath) -> io::Result<String> {
+        let version = version(archive, &self.checksums)?;
+        // The content of a directory depends on which files are excluded.
+        if archive.is_directory() && !self.exclude.is_empty() {
+            return Ok(format!("{version} without {:?}", self.exclude));
+        }
+        Ok(version)
+    }
+
+    pub(super) fn settings_for(&self, archive: &ArchivePath) -> String {
+        match self.tables.of(&archive.name()).map(SeriesTable::verification_settings) {
+            Some(stated) if !stated.is_empty() => {
+                blake3::hash(format!("{} {stated}", self.settings).as_bytes()).to_string()
+            }
+            _ => self.settings.clone(),
+        }
+    }
 }
 
 /// Returns a digest that changes whenever the archive, its parts or its sidecar files change. It is the same on all

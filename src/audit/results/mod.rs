@@ -35,6 +35,7 @@ use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use jiff::{SignedDuration, Timestamp};
 use serde::{Deserialize, Serialize};
 use veritar_core::{code, hex};
+use veritar_history::SeriesTables;
 use veritar_history::cluster::AuditedArchive as _;
 use veritar_history::document::{ArchiveRecord, Overall, Unverified};
 use veritar_io::{ArchivePath, map_in_parallel};
@@ -92,6 +93,7 @@ pub struct Results {
     checksums: Arc<FolderChecksums>,
     /// The digest of this run's settings.
     settings: String,
+    tables: Arc<SeriesTables>,
     /// The patterns of files that are left out of directories.
     exclude: Vec<String>,
     /// The files that the profile of a stored result must have looked for.
@@ -197,6 +199,7 @@ impl Results {
             settings: inputs::settings(options, reading),
             exclude: reading.exclude.to_vec(),
             watched: Vec::new(),
+            tables: Arc::default(),
             inside: reading.inside.to_vec(),
             has_changing_secret: reading.has_changing_secret,
             role,
@@ -204,12 +207,6 @@ impl Results {
             error: FirstError::default(),
             seen: Mutex::default(),
         })
-    }
-
-    /// Makes this run verify an archive again if its stored result says nothing about one of the `watched` files.
-    #[must_use]
-    pub fn watching(self, watched: &[String]) -> Self {
-        Self { watched: watched.to_vec(), ..self }
     }
 
     /// Decides whether this run should verify an archive now and, if so, claims it. `is_idle` says that the run is
@@ -274,7 +271,7 @@ impl Results {
         let entry = ResultEntry {
             path: archive.absolute_name(),
             version,
-            settings: self.settings.clone(),
+            settings: self.settings_for(archive),
             time: Timestamp::now(),
             attempts: attempts + 1,
             run: self.run.clone(),
@@ -292,7 +289,7 @@ impl Results {
         let Some(report) = entry.archive.as_ref().filter(|_| !entry.has_history) else { return true };
         // With other settings, the report may be about another part of the path. That of an inner archive has no time.
         let is_whole_file = self.inside.is_empty() && report.modified.is_some() && !report.packaging().is_directory();
-        !(is_whole_file || entry.settings == self.settings) || self.add_to_history(archive, report)
+        !(is_whole_file || entry.settings == self.settings_for(archive)) || self.add_to_history(archive, report)
     }
 
     /// Writes `entry` to claim an archive. If the archive had no entry, several runs may try this at once, and only the
@@ -360,15 +357,6 @@ impl Results {
     /// Returns the cache of checksum lists, such as `SHA256SUMS`. An archive's lines in them are part of its version.
     pub fn checksums(&self) -> Arc<FolderChecksums> {
         Arc::clone(&self.checksums)
-    }
-
-    fn version(&self, archive: &ArchivePath) -> io::Result<String> {
-        let version = inputs::version(archive, &self.checksums)?;
-        // The content of a directory depends on which files are excluded.
-        if archive.is_directory() && !self.exclude.is_empty() {
-            return Ok(format!("{version} without {:?}", self.exclude));
-        }
-        Ok(version)
     }
 
     /// Returns the stored report on each archive. An archive without a valid result gets a record that says why.
@@ -473,7 +461,7 @@ impl Results {
         };
         let reason = if entry.version != version {
             "it has changed since it was verified"
-        } else if entry.settings != self.settings {
+        } else if entry.settings != self.settings_for(archive) {
             "it was verified with other options, rules or secrets, or by another version of veritar"
         } else if entry.age() > MAX_AGE {
             "its result is older than a week"

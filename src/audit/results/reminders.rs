@@ -27,7 +27,8 @@ impl Results {
     /// Counts a quiet audit of `paths`, and marks the warnings that it need not print this time.
     pub fn postpone_known_warnings(&self, audit: &mut Audit, paths: &[ArchivePath]) {
         let Some(history) = &self.history else { return };
-        let paths: Vec<String> = paths.iter().map(ArchivePath::absolute_name).collect();
+        let selected = audit.options.series.selected.iter().cloned();
+        let paths: Vec<String> = paths.iter().map(ArchivePath::absolute_name).chain(selected).collect();
         let name = format!("{}.reminders", blake3::hash(paths.join("\0").as_bytes()));
         let stored = history.storage.read(&name).ok().flatten().unwrap_or_default();
         let known: BTreeMap<String, Reminder> = serde_json::from_slice(&stored).unwrap_or_default();

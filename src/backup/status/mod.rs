@@ -23,11 +23,13 @@ pub use text::write_status;
 use std::collections::BTreeSet;
 use std::time::Duration;
 
+use jiff::SignedDuration;
+use jiff::tz::TimeZone;
 use schemars::JsonSchema;
 use serde::Serialize;
 use veritar_core::{escaped_path, shell_quoted};
 use veritar_history::document::{Jobs, Overall, Receipt, SeriesDecisions, SeriesId, Tool, is_origin};
-use veritar_history::{Baseline, Loss, SeriesPosition, in_order};
+use veritar_history::{AgeLimit, Baseline, Grouping, Loss, SeriesPosition, SeriesTable, in_order, short_name};
 use veritar_report::schema_of;
 
 use crate::publish::Target;
@@ -55,6 +57,10 @@ const LAST_RUN_FAILED: &str = "the last run failed";
 pub struct Expectations {
     /// The maximum age of the last good backup of each series.
     pub max_age: Option<Duration>,
+    /// The tables of series, and the local time zone.
+    pub grouping: Grouping,
+    /// The series to check. If the list is empty, all are checked.
+    pub series: Vec<String>,
     /// The products or series that must exist.
     pub names: Vec<String>,
     /// The minimum number of series.
@@ -63,6 +69,14 @@ pub struct Expectations {
     pub selected: Vec<String>,
     /// The products, series, hosts, clusters or nodes to leave out.
     pub ignored: Vec<String>,
+}
+
+/// The limit for the age of one series, and the time at which it is checked.
+#[derive(Clone, Copy)]
+struct Deadline<'a> {
+    limit: Option<AgeLimit>,
+    now: jiff::Timestamp,
+    zone: &'a TimeZone,
 }
 
 /// The state of all backups. Times are RFC 3339.
@@ -243,8 +257,14 @@ impl Status {
 
         let mut series = Vec::new();
         for ((product, id), runs) in found {
-            if self.select(&product, &id, &runs, expected) {
-                series.push(Series::new(&path, product, id, runs, &decisions, expected.max_age, now));
+            let newest = runs.iter().max_by_key(|run| (run.kind == RunKind::Good, run.run.created_seconds));
+            let archive = newest.map(|run| target.path().join(&run.run.archive));
+            let table = archive.and_then(|archive| expected.grouping.tables.of(&archive.to_string_lossy()));
+            if self.select(&product, &id, &runs, table, expected) {
+                let max_age = expected.max_age.map(|age| SignedDuration::try_from(age).unwrap_or(SignedDuration::MAX));
+                let deadline =
+                    Deadline { limit: AgeLimit::of(table, max_age, None), now, zone: &expected.grouping.zone };
+                series.push(Series::new(&path, product, id, runs, &decisions, deadline));
             }
         }
 
@@ -257,7 +277,7 @@ impl Status {
                 shell_quoted(&path)
             );
             self.add_problem(Overall::Inconclusive, problem);
-        } else if series.is_empty() {
+        } else if series.is_empty() && expected.series.is_empty() {
             self.add_problem(Overall::Inconclusive, format!("all backups in {path} are ignored"));
         }
         self.folders.push(Folder { path, series: series.len() });
@@ -268,7 +288,14 @@ impl Status {
     }
 
     /// Returns whether `expected` selects this series, and records which of the user's names match it.
-    fn select(&mut self, product: &str, id: &SeriesId, runs: &[FoundRun], expected: &Expectations) -> bool {
+    fn select(
+        &mut self,
+        product: &str,
+        id: &SeriesId,
+        runs: &[FoundRun],
+        table: Option<&SeriesTable>,
+        expected: &Expectations,
+    ) -> bool {
         let matches = |name: &String| name == product || runs.iter().any(|run| is_origin(&id.name, &run.facts, name));
         for name in expected.selected.iter().chain(&expected.ignored) {
             if matches(name) {
@@ -277,11 +304,21 @@ impl Status {
         }
 
         let is_selected = expected.selected.is_empty() || expected.selected.iter().any(matches);
-        is_selected && !expected.ignored.iter().any(matches)
+        let is_its_name = |name: &&String| {
+            **name == id.name || *name == short_name(&id.name) || table.is_some_and(|table| table.name == **name)
+        };
+        let names: Vec<String> = expected.series.iter().filter(is_its_name).cloned().collect();
+        let is_wanted =
+            !names.is_empty() || (expected.series.is_empty() && !table.is_some_and(|table| table.is_ignored));
+        self.known.extend(names);
+        is_wanted && is_selected && !expected.ignored.iter().any(matches)
     }
 
     /// Checks that the required series exist.
     fn check_expected(&mut self, expected: &Expectations) {
+        if self.series.is_empty() && !expected.series.is_empty() {
+            self.add_problem(Overall::Inconclusive, "the selected series are ignored".to_owned());
+        }
         for name in &expected.names {
             if !self.series.iter().any(|series| series.product == *name || series.name == *name) {
                 self.add_problem(Overall::Fail, format!("no backup of {name} exists"));
@@ -321,10 +358,9 @@ impl Series {
         SeriesId { name, machine, host: clone_host, .. }: SeriesId,
         mut runs: Vec<FoundRun>,
         decisions: &SeriesDecisions,
-        max_age: Option<Duration>,
-        now: jiff::Timestamp,
+        deadline: Deadline<'_>,
     ) -> Self {
-        let runs = oldest_first(&mut runs, now);
+        let runs = oldest_first(&mut runs, deadline.now);
 
         let latest_fact = |name: &str| runs.iter().rev().find_map(|run| run.facts.get(name).cloned());
         let host = clone_host.clone().or_else(|| latest_fact("host"));
@@ -370,7 +406,7 @@ impl Series {
 
         // If there is a good backup after the user ended the series, the series is active again.
         let ended = decisions.on(&name).ended.filter(|ended| last_good.is_none_or(|run| run.receipt.created <= *ended));
-        let (overall, problem) = match check_series(&runs, last_good, max_age) {
+        let (overall, problem) = match check_series(&runs, last_good, deadline) {
             _ if ended.is_some() => (Overall::Pass, None),
             (Overall::Pass, _) if jobs.chain_gap.is_some() => (Overall::Fail, Some(CHAIN_GAP.to_owned())),
             result => result,
@@ -414,17 +450,13 @@ fn oldest_first(runs: &mut [FoundRun], now: jiff::Timestamp) -> Vec<&FoundRun> {
 }
 
 /// Returns the verdict on an active series, with the problem if there is one.
-fn check_series(
-    runs: &[&FoundRun],
-    last_good: Option<&FoundRun>,
-    max_age: Option<Duration>,
-) -> (Overall, Option<String>) {
+fn check_series(runs: &[&FoundRun], last_good: Option<&FoundRun>, deadline: Deadline<'_>) -> (Overall, Option<String>) {
     // A run that passed resolves the failures before it, even if its archive was moved away later.
     let has_last_run_failed = !failures_after(runs, |run| run.kind != RunKind::Failed).is_empty();
     let lacks_object_lock = last_good.is_some_and(|run| run.receipt.is_unlocked());
     let lacks_parity = last_good.is_some_and(|run| !run.run.missing_par2_files.is_empty());
 
-    match check_last_good(last_good.map(|run| &run.run), max_age) {
+    match check_last_good(last_good.map(|run| &run.run), deadline) {
         (Overall::Pass | Overall::Inconclusive, _) if has_last_run_failed => {
             (Overall::Fail, Some(LAST_RUN_FAILED.to_owned()))
         }
@@ -455,7 +487,7 @@ fn is_zero(count: &usize) -> bool {
 }
 
 /// Checks the last good backup of a series, and returns the verdict with the problem, if there is one.
-fn check_last_good(last_good: Option<&Run>, max_age: Option<Duration>) -> (Overall, Option<String>) {
+fn check_last_good(last_good: Option<&Run>, deadline: Deadline<'_>) -> (Overall, Option<String>) {
     let Some(run) = last_good else { return (Overall::Fail, Some("no good backup".to_owned())) };
     if run.age_seconds < -MAX_CLOCK_DIFFERENCE {
         let problem = "the last good backup is from the future, so its age is unknown; check the clocks";
@@ -465,9 +497,10 @@ fn check_last_good(last_good: Option<&Run>, max_age: Option<Duration>) -> (Overa
     if run.error.is_some() {
         return (Overall::Fail, Some("the archive is good, but its run ended with an error".to_owned()));
     }
-    let Some(max_age) = max_age else { return (Overall::Pass, None) };
-    if u64::try_from(run.age_seconds).is_ok_and(|age| age > max_age.as_secs()) {
-        let limit = text::duration(i64::try_from(max_age.as_secs()).unwrap_or(i64::MAX));
+    let Some(limit) = deadline.limit else { return (Overall::Pass, None) };
+    let made = deadline.now.saturating_sub(SignedDuration::from_secs(run.age_seconds)).unwrap_or_default();
+    if limit.is_exceeded(made, deadline.now, deadline.zone) {
+        let limit = text::duration(limit.max_age.as_secs()) + &limit.describe_days();
         return (
             Overall::Fail,
             Some(format!(

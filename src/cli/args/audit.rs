@@ -8,6 +8,7 @@ use jiff::{SignedDuration, Timestamp};
 use veritar_audit::{AuditOptions, PartKind, Partition, UserOptions};
 use veritar_core::code::Severity;
 use veritar_core::shell_quoted;
+use veritar_history::{SeriesTable, SeriesTables};
 use veritar_io::ArchivePath;
 use veritar_verify::VerifyOptions;
 
@@ -56,6 +57,20 @@ pub(crate) struct Audit {
     /// be ready too, and the report has their restore steps. They never make up for a missing backup of the cluster.
     #[arg(long, help_heading = "Requirements", hide_short_help = true)]
     pub(crate) all_series: bool,
+    /// Audit only this series
+    ///
+    /// Give the name that the report shows, or its short form. veritar still reads the other archives, but they do not
+    /// count. This option can be repeated.
+    #[arg(long, value_name = "NAME")]
+    pub(crate) series: Vec<String>,
+
+    /// Print a draft of the configuration for these series
+    ///
+    /// veritar prints a table `[series.NAME]` for each series, in place of the report. Each has the files and the
+    /// schedule that veritar has inferred. Check the draft, and add it to `veritar.toml`.
+    #[arg(long, conflicts_with_all = ["partition", "report", "sign_key", "format"])]
+    pub(crate) print_config: bool,
+
     /// Leave out a series of backups
     ///
     /// Use this option for a backup job that no longer runs, or for an archive that was made only once. Give the name
@@ -74,7 +89,8 @@ pub(crate) struct Audit {
     /// Maximum age of the newest backups
     ///
     /// A series is not ready if its newest backup is older than this. The same applies to each part of a cluster. Give
-    /// a duration such as 26h or 8d. A number without a unit means days.
+    /// a duration such as 26h or 8d. A number without a unit means days. The `max-age` in the table of a series takes
+    /// precedence.
     ///
     /// By default, the limit is twice the usual time between the backups, plus two days. A single backup has no limit.
     #[arg(long, value_name = "DURATION", value_parser = duration, env = "VERITAR_MAX_AGE", hide_env = true)]
@@ -244,12 +260,14 @@ pub(crate) fn audit_options(args: &Audit, verifying: &VerifyOptions) -> Result<A
     options.ignored = args.selection.ignore.iter().filter(|id| !id.is_empty()).cloned().collect();
     options.grouping = args.search.groups.grouping();
     options.items = args.items.choices();
+    options.series.selected.clone_from(&args.series);
+    options.series.wants_drafts = args.print_config;
     options.series.counts_all = args.all_series;
     options.series.ignored = args.ignore_series.iter().filter(|name| !name.is_empty()).cloned().collect();
     options.series.not_clusters = args.not_cluster.iter().filter(|name| !name.is_empty()).cloned().collect();
 
     args.levels.apply_to(&mut options);
-    options.series.repeated = repeated_options(&args.checks, &args.reading, verifying);
+    options.series.repeated = repeated_options(&args.checks, &args.reading, verifying, &options.grouping.tables);
     options.fail_on_warning = args.checks.fail_on == Some(FailOn::Warning);
     for typed in &args.target_version {
         let Some(target) = parse_target_version(typed) else {
@@ -263,7 +281,12 @@ pub(crate) fn audit_options(args: &Audit, verifying: &VerifyOptions) -> Result<A
 }
 
 /// Returns the options that the restore steps need too.
-pub(crate) fn repeated_options(checks: &CheckArgs, reading: &ReadArgs, verifying: &VerifyOptions) -> UserOptions {
+pub(crate) fn repeated_options(
+    checks: &CheckArgs,
+    reading: &ReadArgs,
+    verifying: &VerifyOptions,
+    tables: &SeriesTables,
+) -> UserOptions {
     let keys = &reading.keys;
     let unrepeatable = [
         keys.passphrase_command.as_ref().and(Some("--passphrase-command")),
@@ -283,7 +306,10 @@ pub(crate) fn repeated_options(checks: &CheckArgs, reading: &ReadArgs, verifying
         secrets: typed_secret_options(keys),
         unrepeatable_secret: unrepeatable.into_iter().flatten().next(),
         limits: reading.effort.limit.clone(),
-        lowered: codes.filter(|code| verifying.severities.get(code) < Some(Severity::Error)).collect(),
+        lowered: codes
+            .filter(|code| verifying.severities.get(code) < Some(Severity::Error))
+            .chain(tables.iter().flat_map(SeriesTable::lowered_codes))
+            .collect(),
     }
 }
 

@@ -24,9 +24,10 @@ pub(crate) mod values;
 
 use std::io::{self, IsTerminal as _};
 use std::path::PathBuf;
+use std::sync::Arc;
 
 use clap::{Args as ClapArgs, ValueEnum};
-use veritar_history::{AcceptedLoss, GroupRule, Grouping, ItemChoices};
+use veritar_history::{AcceptedLoss, GroupRule, Grouping, ItemChoices, SeriesTable, SeriesTables};
 
 use super::terminal::json_layout::JsonLayout;
 use super::terminal::output::When;
@@ -152,11 +153,28 @@ pub(crate) struct GroupArgs {
     /// the series of that receipt.
     #[arg(long, value_name = "NAME=GLOB", env = "VERITAR_GROUP", hide_short_help = true)]
     group: Vec<GroupRule>,
+
+    #[command(flatten)]
+    tables: TableArgs,
 }
 
 impl GroupArgs {
     pub(crate) fn grouping(&self) -> Grouping {
-        Grouping { rules: self.group.clone(), zone: time_range::local_zone() }
+        Grouping { rules: self.group.clone(), ..self.tables.grouping() }
+    }
+}
+
+#[derive(Debug, ClapArgs)]
+pub(crate) struct TableArgs {
+    /// The table of a series from the configuration
+    #[arg(long = config::SERIES_TABLE, value_name = "TOML", value_parser = config::parse_series_table, hide = true)]
+    pub(crate) series_tables: Vec<SeriesTable>,
+}
+
+impl TableArgs {
+    pub(crate) fn grouping(&self) -> Grouping {
+        let tables = Arc::new(SeriesTables::new(self.series_tables.iter().cloned()));
+        Grouping { tables, rules: Vec::new(), zone: time_range::local_zone() }
     }
 }
 

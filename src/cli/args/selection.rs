@@ -73,3 +73,9 @@ pub(crate) fn select_by_receipts(
     let selected = archives.into_iter().zip(&receipts).filter(|(_, receipt)| is_selected(receipt));
     Ok(selected.map(|(archive, _)| archive).collect())
 }
+
+/// Returns the error for a value of `--series` that matches nothing.
+pub(crate) fn unknown_series(name: &str) -> CliError {
+    let name = escaped(name.as_bytes());
+    CliError::Usage(format!("--series {name} matches no series here; run without this option to see their names"))
+}

@@ -1,7 +1,7 @@
 //! `veritar audit`: verifies backups, and reports whether each series and each cluster can be restored from them.
 
 use std::collections::BTreeSet;
-use std::io;
+use std::io::{self, Write as _};
 use std::sync::Arc;
 
 use jiff::Timestamp;
@@ -10,17 +10,19 @@ use veritar_audit::{
     Rehearsals, Results, Role, Series, audit_document, write_audit, write_audit_with, write_audited_archives,
 };
 use veritar_core::{KnownSecrets, escaped};
+use veritar_history::SeriesTables;
 use veritar_history::document::{ArchiveRecord, Finding, Overall, Unverified, reported_archives};
 use veritar_io::ArchivePath;
 use veritar_report::{
     Claim, SigningKey, Summary, TextWriter, VerificationRun, write_html, write_json, write_json_pretty,
 };
-use veritar_verify::VerifyOptions;
+use veritar_verify::{FoundArchives, VerifyOptions};
 
 use crate::cli::args::audit::{Audit as AuditArgs, audit_options};
 use crate::cli::args::inputs::Inputs;
 use crate::cli::args::results::read_settings;
 use crate::cli::args::secrets::restore_options;
+use crate::cli::args::selection::unknown_series;
 use crate::cli::args::{VerdictFormat, options};
 
 use crate::cli::read::audit_run::{self, AuditAttempt, AuditRun};
@@ -46,7 +48,9 @@ pub(crate) fn run(args: &AuditArgs) -> Result<Exit, CliError> {
     if role != Role::Alone && args.results.is_none() {
         return Err(CliError::Usage("--partition and --merge need --results, which all runs must share".to_owned()));
     }
-    let open = |destination: &ArchivePath| open_results(destination, role, &verifying, args).map(Arc::new);
+    let open = |destination: &ArchivePath| {
+        open_results(destination, role, &verifying, &auditing.grouping.tables, args).map(Arc::new)
+    };
     let results = args.results.as_ref().map(open).transpose()?;
     if let (Role::Share(partition), Some(results)) = (role, &results) {
         return audit_run::run_partition(args, partition, verifying, results);
@@ -106,13 +110,10 @@ fn report(
     if let Some(results) = results {
         audit_run::warn_if_not_stored(results, store_error.as_ref());
     }
-    // An empty name is accepted, because it comes from an unset variable in a script and excludes nothing.
-    args.selection.check(|name| name.is_empty() || records.iter().any(|record| record.is_of(name)))?;
-    for name in &audit.series.unknown_names {
-        let name = escaped(name.as_bytes());
-        output::print_warning(&format!("no series is named {name}; use a name that the report shows"));
+    check_names(args, &audit, &records)?;
+    if args.print_config {
+        return print_config(&audit, &found);
     }
-
     if args.wait.is_some()
         && let Some(results) = results
     {
@@ -139,12 +140,54 @@ fn report(
         errors.push(CliError::InputOutput(format!("failed to read {unread}; it may show a loss")));
     }
     // A retry may change the verdict, and the exit code for input and output errors is the one that asks for a retry.
-    let verdict =
-        if records.iter().any(may_change_on_retry) { Exit::InputOutput } else { Overall::from(audit.verdict).into() };
+    let verdict = if document.archives().any(|(_, record)| may_change_on_retry(record)) {
+        Exit::InputOutput
+    } else {
+        Overall::from(audit.verdict).into()
+    };
     if is_quiet && (audit.verdict != Readiness::Ready || audit.needs_attention()) {
         reports.print(|out| write_audit_with(out, &audit, &records, AuditTextOptions { is_quiet, ..text }));
     }
     Ok(reports.finish(verdict, is_quiet, errors, |out, format, key| document.write(out, format, key)))
+}
+
+/// Fails if an option selects something that does not exist, and warns about other names that match nothing.
+fn check_names(args: &AuditArgs, audit: &Audit, records: &[ArchiveRecord]) -> Result<(), CliError> {
+    // An empty name is accepted, because it comes from an unset variable in a script and excludes nothing.
+    args.selection.check(|name| name.is_empty() || records.iter().any(|record| record.is_of(name)))?;
+    if let Some(name) = audit.series.unknown_selections.first() {
+        return Err(unknown_series(name));
+    }
+    for name in &audit.series.unknown_names {
+        let name = escaped(name.as_bytes());
+        output::print_warning(&format!("no series is named {name}; use a name that the report shows"));
+    }
+    for warning in &audit.series.warnings {
+        output::print_warning(warning);
+    }
+    Ok(())
+}
+
+fn print_config(audit: &Audit, found: &FoundArchives) -> Result<Exit, CliError> {
+    if let Some((path, error)) = found.errors.first() {
+        return Err(audit_run::unreadable(path, error));
+    }
+    if audit.series.drafts.is_empty() && audit.sets.is_empty() {
+        output::print_error("there is no series to describe; give the directory with the backups");
+        return Ok(Exit::Inconclusive);
+    }
+
+    let mut text =
+        "# Check each schedule. To name files that a backup must have, add require = [\"PATH\"].\n".to_owned();
+    if !audit.sets.is_empty() {
+        text += "# The backups of clusters need no tables. Use --parts to state what a cluster consists of.\n";
+    }
+    for draft in &audit.series.drafts {
+        text += &format!("\n{draft}\n");
+    }
+    let mut out = output::standard();
+    out.write_all(text.as_bytes()).and_then(|()| out.flush()).map_err(|error| CliError::output(&error))?;
+    Ok(Exit::Pass)
 }
 
 /// Rejects the options that cannot be used when the audit reads JSON reports instead of archives.
@@ -169,7 +212,7 @@ fn may_change_on_retry(record: &ArchiveRecord) -> bool {
         Some(Unverified::Missing) => true,
         Some(Unverified::Failed) => false,
         // Another run or machine may be able to read the archive.
-        None => record.verdict == Overall::Error && !record.is_deleted,
+        None => record.verdict == Overall::Error && !record.is_cold,
     }
 }
 
@@ -177,11 +220,12 @@ fn open_results(
     destination: &ArchivePath,
     role: Role,
     verifying: &VerifyOptions,
+    tables: &Arc<SeriesTables>,
     args: &AuditArgs,
 ) -> Result<Results, CliError> {
     let inside = options::inside(&args.reading);
     let settings = read_settings(&args.reading.keys, &inside, &args.search.exclude);
-    Ok(Results::open(destination, role, verifying, &settings)?.watching(&args.items.choices().watched))
+    Ok(Results::open(destination, role, verifying, &settings)?.expecting(&args.items.choices().watched, tables))
 }
 
 fn prepare_run(
@@ -192,7 +236,14 @@ fn prepare_run(
 ) -> Result<Arc<AuditRun>, CliError> {
     let found = collection.found();
     let from_stdin = found.paths.iter().any(ArchivePath::is_standard_input);
-    let run = AuditRun::new(&args.reading, from_stdin, options, Arc::clone(found.exclusions()), results)?;
+    let run = AuditRun::new(
+        &args.reading,
+        from_stdin,
+        options,
+        Arc::clone(found.exclusions()),
+        collection.tables(),
+        results,
+    )?;
     let held_lists = match results {
         Some(_) => HeldLists::default(),
         None => collection.held_lists(),
@@ -303,9 +354,12 @@ impl AuditReport<'_> {
         }
     }
 
-    /// Iterates over the archives that have not been deleted, with their indexes.
+    /// Iterates over the selected archives that have not been deleted, with their indexes.
     fn archives(&self) -> impl Iterator<Item = (usize, &ArchiveRecord)> {
-        self.records.iter().enumerate().filter(|(_, record)| !record.is_deleted)
+        self.records
+            .iter()
+            .enumerate()
+            .filter(|(index, record)| !record.is_deleted && self.audit.series.is_selected(*index))
     }
 
     /// Returns the full record of an archive, with the verdict that the audit gives it.

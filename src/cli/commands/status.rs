@@ -9,8 +9,8 @@ use veritar_backup::{Expectations, Status, Target, write_status, write_status_me
 use veritar_report::{TextOutput, TextWriter, write_json_pretty};
 
 use crate::cli::args::inputs::Inputs;
-use crate::cli::args::selection::SelectionArgs;
-use crate::cli::args::values;
+use crate::cli::args::selection::{SelectionArgs, unknown_series};
+use crate::cli::args::{TableArgs, values};
 use crate::cli::reports::report_file::ReportFile;
 use crate::cli::terminal::exit::{CliError, Exit};
 use crate::cli::terminal::json_layout::{JsonLayout, JsonOutput};
@@ -53,6 +53,15 @@ pub(crate) struct StatusArgs {
     /// This option can be repeated.
     #[arg(long, value_name = "NAME|N")]
     expect: Vec<String>,
+    /// Check only this series
+    ///
+    /// Give its name, the last part of that name, or the name of its table. This option can be repeated.
+    #[arg(long, value_name = "NAME")]
+    series: Vec<String>,
+
+    #[command(flatten)]
+    tables: TableArgs,
+
     #[command(flatten)]
     selection: SelectionArgs,
     /// Format of standard output
@@ -94,6 +103,9 @@ pub(crate) fn run(args: &StatusArgs) -> Result<Exit, CliError> {
 
     let status = Status::read(&directories, &expectations(args), jiff::Timestamp::now());
     args.selection.check(|name| status.is_known(name))?;
+    if let Some(name) = args.series.iter().find(|name| !status.is_known(name)) {
+        return Err(unknown_series(name));
+    }
     let exit = Exit::from(status.overall());
 
     let mut errors = Vec::new();
@@ -116,7 +128,12 @@ pub(crate) fn run(args: &StatusArgs) -> Result<Exit, CliError> {
 }
 
 fn expectations(args: &StatusArgs) -> Expectations {
-    let mut expected = Expectations { max_age: args.max_age, ..Expectations::default() };
+    let mut expected = Expectations {
+        max_age: args.max_age,
+        grouping: args.tables.grouping(),
+        series: args.series.clone(),
+        ..Expectations::default()
+    };
     expected.selected.clone_from(&args.selection.cluster);
     expected.ignored.clone_from(&args.selection.ignore);
     for word in &args.expect {

@@ -8,7 +8,7 @@ use std::time::Duration;
 
 use clap::{Args as ClapArgs, ValueHint};
 use jiff::SignedDuration;
-use veritar_audit::{Freshness, include_failed_backups};
+use veritar_audit::{SeriesExpectations, StatedChecks, include_failed_backups};
 use veritar_core::{base_name_str, shell_quoted};
 use veritar_history::document::Overall;
 use veritar_history::{Baseline, ItemChoices, Loss, Sighting, short_name, stable_path};
@@ -185,7 +185,7 @@ pub(crate) fn run(args: &Verify, typed: &[OsString]) -> Result<Exit, CliError> {
     for pattern in &args.require {
         let filter = PathFilter::new(std::slice::from_ref(pattern), &[])
             .map_err(|invalid| CliError::Usage(format!("--require: {invalid}")))?;
-        survey.required.push((pattern.clone(), filter));
+        survey.required.push((pattern.clone(), Arc::new(filter)));
         options = accepting_unknown_products(&options);
     }
     let (previous_bytes, previous) = args.previous.as_deref().map(options::previous).transpose()?.unzip();
@@ -193,7 +193,12 @@ pub(crate) fn run(args: &Verify, typed: &[OsString]) -> Result<Exit, CliError> {
     let mut found = search::prepare(&args.search, &args.archives, &options.rules)?
         .failing_on_warnings(options.fail_on_warning)
         .with_unreadable(&args.archives);
-    let grouping = args.search.groups.grouping();
+    let mut grouping = args.search.groups.grouping();
+    // An archive that the user has named need not be the newest of its series.
+    if found.are(&args.archives) && !args.archives.iter().any(ArchivePath::is_directory) {
+        grouping.tables = Arc::default();
+    }
+    let stated = StatedChecks::new(&grouping.tables)?;
     include_failed_backups(&mut found, &grouping);
     let is_single = args.archives.len() == 1 && found.are(&args.archives);
     if args.digest.is_some() && !is_single {
@@ -217,7 +222,7 @@ pub(crate) fn run(args: &Verify, typed: &[OsString]) -> Result<Exit, CliError> {
 
     search::report_excluded(&found, &args.reading.effort);
     search::report_other_files(&found, &args.reading.effort, args.verbose);
-    let freshness = args.max_age.map(|max_age| Freshness::new(max_age, &found.paths, &grouping));
+    let mut expectations = SeriesExpectations::new(args.max_age, &mut found.paths, &grouping);
     let exclusions = Arc::clone(found.exclusions());
     let mut log = RunLog::new(reports, &args.reading.effort, args.verbose, is_single)
         .with_unchecked(found.other_files)
@@ -240,7 +245,8 @@ pub(crate) fn run(args: &Verify, typed: &[OsString]) -> Result<Exit, CliError> {
     let archives = found.paths;
     let secrets = SharedSecrets::new(secrets);
     let checksums = Arc::default();
-    let batch = Batch { archives, records, checksums, exclusions, inside, options: options.clone(), survey, secrets };
+    let batch =
+        Batch { archives, records, checksums, exclusions, inside, options: options.clone(), survey, stated, secrets };
     let choices = args.items.choices();
     let baseline =
         args.previous.as_deref().zip(previous).and_then(|(path, previous)| baseline_of(path, previous, &batch));
@@ -248,8 +254,8 @@ pub(crate) fn run(args: &Verify, typed: &[OsString]) -> Result<Exit, CliError> {
         unverified_count -= 1;
         match verified.outcomes {
             Ok(mut outcomes) => {
-                if let (Some(freshness), Some(outcome)) = (&freshness, outcomes.last_mut()) {
-                    greatest_accepted_age = greatest_accepted_age.max(freshness.check(path, &options, outcome));
+                if let (Some(expectations), Some(outcome)) = (&mut expectations, outcomes.last_mut()) {
+                    greatest_accepted_age = greatest_accepted_age.max(expectations.check(path, &options, outcome));
                 }
                 if let (Some(baseline), Some(outcome)) = (&baseline, outcomes.last_mut()) {
                     add_losses(baseline, outcome, &choices, &options);

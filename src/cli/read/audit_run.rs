@@ -7,11 +7,14 @@ use std::ops::ControlFlow;
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
-use veritar_audit::{AuditedArchive as _, CatalogEntry, HeldLists, OverviewSettings, Partition, Results, Start};
+use veritar_audit::{
+    AuditedArchive as _, CatalogEntry, HeldLists, OverviewSettings, Partition, Results, Start, StatedChecks,
+};
+use veritar_history::SeriesTables;
 use veritar_history::document::{ArchiveRecord, Overall, Unverified};
-use veritar_io::ArchivePath;
+use veritar_io::{ArchivePath, is_in_cold_storage};
 use veritar_report::{ArchiveReport, Summary, archive_record};
-use veritar_verify::{Exclusions, FoundArchives, Progress, StoredList, SurveyRequest, VerifyOptions};
+use veritar_verify::{Error, Exclusions, FoundArchives, Progress, StoredList, SurveyRequest, VerifyOptions};
 
 use super::batch::{Batch, for_each_archive};
 use super::search;
@@ -66,6 +69,7 @@ impl AuditRun {
         from_stdin: bool,
         options: VerifyOptions,
         exclusions: Arc<Exclusions>,
+        tables: &Arc<SeriesTables>,
         results: Option<&Arc<Results>>,
     ) -> Result<Self, CliError> {
         let secrets = SharedSecrets::new(Secrets::gather(&typed.keys, from_stdin)?);
@@ -81,7 +85,8 @@ impl AuditRun {
             wants_swarm_settings: true,
             ..SurveyRequest::default()
         };
-        let batch = Batch { archives, records, checksums, exclusions, inside, options, survey, secrets };
+        let stated = StatedChecks::new(tables)?;
+        let batch = Batch { stated, archives, records, checksums, exclusions, inside, options, survey, secrets };
         Ok(Self { batch, results: results.cloned(), overview, held_lists: HeldLists::default() })
     }
 
@@ -173,19 +178,27 @@ impl AuditRun {
         let list = entry.as_ref().map(CatalogEntry::target).or_else(|| self.held_lists.target(archive));
         let verified = self.batch.verify_one(archive, list, threads, progress);
         let time = verified.time;
+        let is_cold = matches!(&verified.outcomes, Err(Error::Input { error, .. }) if is_in_cold_storage(error));
         let report = match verified.deciding() {
             Ok(Some(outcome)) => ArchiveReport::Outcome(Box::new(outcome)),
             Ok(None) => ArchiveReport::Unreadable { source: archive.name(), message: "nothing was read".to_owned() },
             Err(error) => ArchiveReport::Unreadable { source: archive.name(), message: error.to_string() },
         };
         let mut record = archive_record(&report, Some(time));
+        if is_cold {
+            let modified = archive.modified().and_then(|time| time.try_into().ok());
+            record = ArchiveRecord { is_cold, modified, bytes: archive.bytes().unwrap_or_default(), ..record };
+        }
         if let Some(results) = &self.results {
             results.store(archive, &mut record);
         }
         if let (Some(entry), ArchiveReport::Outcome(verification)) = (&entry, &report) {
             let is_intact = record.verdict == Overall::Pass || record.lacks_only_rules();
             match &self.overview {
-                Some(settings) if is_intact => entry.store_overview(settings, verification),
+                // `show` does not apply the severities of tables.
+                Some(settings) if is_intact && !self.batch.stated.has_severities_for(archive) => {
+                    entry.store_overview(settings, verification)
+                }
                 _ if record.last_intact.is_some() => entry.forget(),
                 _ if record.verdict == Overall::Fail => entry.forget_failed(),
                 _ => {}
@@ -260,7 +273,8 @@ pub(crate) fn run_partition(
     }
     let signals = Signals::register_for_reading()?;
     let mut found = search::prepare(&args.search, &args.paths, &options.rules)?;
-    let run = AuditRun::new(&args.reading, false, options, Arc::clone(found.exclusions()), Some(results))?;
+    let tables = args.search.groups.grouping().tables;
+    let run = AuditRun::new(&args.reading, false, options, Arc::clone(found.exclusions()), &tables, Some(results))?;
     let run = Arc::new(run.comparing_files(args.items.choices().watched, HeldLists::default()));
 
     let (mut seen, mut summary) = (BTreeSet::new(), Summary::default());
@@ -277,6 +291,9 @@ pub(crate) fn run_partition(
         }
         run.verify(&partition.order(new), &args.reading.effort, Some(&signals), |_, attempt| {
             let AuditAttempt::Verified(report) = attempt else { return };
+            if report.is_cold {
+                return summary.add(&report.source, Overall::Inconclusive);
+            }
             if report.verdict == Overall::Error {
                 let reason = report.error.as_deref().unwrap_or_default();
                 CliError::InputOutput(format!("{}: {reason}", report.source)).print();
@@ -294,6 +311,7 @@ pub(crate) fn run_partition(
     warn_if_not_stored(results, results.take_error().as_ref());
     search::report_excluded(&found, &args.reading.effort);
     search::warn_if_empty(&found);
+    found.errors.retain(|(_, error)| !is_in_cold_storage(error));
     let errors: Vec<CliError> = found.errors.iter().map(|(path, error)| unreadable(path, error)).collect();
     errors.iter().for_each(CliError::print);
     if seen.is_empty() && !args.in_job {

@@ -10,6 +10,7 @@ use std::sync::{Arc, RwLock};
 use std::thread::JoinHandle;
 use std::time::{Duration, Instant};
 
+use veritar_audit::StatedChecks;
 use veritar_io::ArchivePath;
 use veritar_verify::{
     Archive, Error, Exclusions, FolderChecksums, ListTarget, Progress, SurveyRequest, Verdict, Verification,
@@ -48,6 +49,7 @@ pub(crate) struct Batch {
     pub(crate) inside: Vec<Vec<u8>>,
     pub(crate) options: VerifyOptions,
     pub(crate) survey: SurveyRequest,
+    pub(crate) stated: StatedChecks,
     pub(crate) secrets: SharedSecrets,
 }
 
@@ -97,7 +99,9 @@ impl Batch {
         let mut options = self.options.clone();
         options.read.progress = Arc::clone(progress);
         options.read.threads = threads;
-        let outcomes = self.read(path, list, &options);
+        let mut survey = self.survey.clone();
+        self.stated.apply(path, &mut options, &mut survey);
+        let outcomes = self.read(path, list, survey, &options);
         Verified { outcomes, time: started.elapsed() }
     }
 
@@ -105,11 +109,12 @@ impl Batch {
         &self,
         path: &ArchivePath,
         list: Option<Arc<dyn ListTarget>>,
+        survey: SurveyRequest,
         options: &VerifyOptions,
     ) -> Result<Vec<Verification>, Error> {
         let archive = Archive::of(path)
             .sharing(&self.checksums)
-            .surveyed(self.survey.clone())
+            .surveyed(survey)
             .listed_in(list)
             .excluding(&self.exclusions)
             .compared_with(self.records.for_archive(path));

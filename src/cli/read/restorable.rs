@@ -18,6 +18,7 @@ pub(crate) fn batch_of(archives: Vec<ArchivePath>, options: VerifyOptions, secre
         checksums: Arc::default(),
         inside: Vec::new(),
         survey: Default::default(),
+        stated: Default::default(),
         options,
         secrets: SharedSecrets::new(secrets),
     }

@@ -33,6 +33,9 @@ pub struct ArchiveRecord {
     /// The reason why there is no verdict, for an archive that another run should have verified.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub unverified: Option<Unverified>,
+    /// Whether an audit could not read the archive, because its store keeps it in cold storage.
+    #[serde(default, rename = "cold", skip_serializing_if = "std::ops::Not::not")]
+    pub is_cold: bool,
     /// The duration of the verification.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub seconds: Option<f64>,
@@ -128,6 +131,19 @@ pub struct ArchiveRecord {
 }
 
 impl ArchiveRecord {
+    /// Returns the newest chain, if the backup is a directory of duplicity.
+    pub fn duplicity(&self) -> Option<&crate::facts::DuplicityChain> {
+        self.facts.as_ref()?.duplicity.as_deref()
+    }
+
+    /// Whether this is a directory of duplicity whose restored files are unknown. Its census, as in the records of
+    /// earlier releases, then only describes volumes.
+    pub fn hides_restored_files(&self) -> bool {
+        let is_of_duplicity =
+            self.rules.iter().any(|rules| rules.product == "duplicity") && self.packaging().is_directory();
+        is_of_duplicity && self.duplicity().is_none_or(|chain| chain.bytes.is_none())
+    }
+
     /// Whether the archive has an error or a warning with this code.
     pub fn has_problem(&self, code: &Code) -> bool {
         self.findings.iter().any(|finding| finding.code == code.id && finding.severity > Severity::Info)

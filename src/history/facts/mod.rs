@@ -5,6 +5,7 @@
 mod increments;
 mod listing;
 mod packaging;
+mod required;
 mod signs;
 
 use std::collections::{BTreeMap, BTreeSet};
@@ -19,6 +20,7 @@ use crate::level::PathSample;
 pub use increments::{InnerSnapshotArchive, InnerSnapshotArchives, SnapshotArchive};
 pub use listing::{Listing, ListingReader};
 pub use packaging::{Packaging, PackagingLayer};
+pub use required::{FileHashes, RequiredFiles, RequiredMatches};
 pub(crate) use signs::{LossSign, is_about_emptiness};
 pub use signs::{LossSigns, suggests_data_loss};
 
@@ -46,6 +48,12 @@ pub struct Facts {
     /// A summary of its files, if the archive was verified for an audit.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub profile: Option<Box<Profile>>,
+    /// The members that match what the table of its series requires.
+    #[serde(skip_serializing_if = "RequiredFiles::is_empty")]
+    pub required: RequiredFiles,
+    /// Present if the backup is a directory of duplicity. The census then describes the files that it restores.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub duplicity: Option<Box<DuplicityChain>>,
     /// A sample of its paths, if a backup has asked for one. Its receipt has it in `paths`.
     #[serde(skip)]
     pub paths: Option<Box<PathSample>>,
@@ -90,4 +98,23 @@ pub enum ChainLink {
     /// The record does not show which of the two applies.
     #[serde(other)]
     Unknown,
+}
+
+/// The newest chain in a directory of duplicity.
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[serde(default)]
+pub struct DuplicityChain {
+    /// The approximate size of the files that it restores, if its signature files could be read.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub bytes: Option<u64>,
+    /// The options with which duplicity finds and reads its files.
+    pub options: BTreeSet<String>,
+    /// Whether jobs with other prefixes share the directory. The options are then those of one job.
+    #[serde(rename = "several_jobs", skip_serializing_if = "std::ops::Not::not")]
+    pub has_several_jobs: bool,
+    /// The time of the last backup with files in seconds since 1970, if a later one has deleted them all.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub last_with_files: Option<i64>,
+    /// The times of the recent backups in the directory in seconds since 1970, oldest first.
+    pub runs: Vec<i64>,
 }

@@ -17,8 +17,11 @@ use crate::fields::{Field, FieldKind, SplitPath};
 /// The successive backups of one source.
 #[derive(Debug, Clone)]
 pub struct BackupSeries {
-    /// The name in a receipt or in `--group`, or else the path of the files with `#` for what changes. It is unique.
+    /// The name from a receipt or the user, or else the path of the files with `#` for what changes. It is unique.
     pub key: String,
+    /// The keys that the files have had on other nights, or would have without the user's statement. There is one set
+    /// for each series that would be inferred.
+    pub inferred_keys: Vec<BTreeSet<String>>,
     /// Whether a receipt or the user has named the series.
     pub is_declared: bool,
     /// The backups, oldest first.
@@ -47,9 +50,8 @@ impl Grouping {
         let split = |index: usize, path| SplitPath::with_id(path, random_words.get(&index).copied());
         let mut families = BTreeMap::<Family<'_>, Vec<usize>>::new();
         for (index, path) in paths.iter().copied().enumerate() {
-            let rule = self.rules.iter().find(|rule| rule.matches(path));
             let family =
-                rule.map_or_else(|| Family::Words(split(index, path).words), |rule| Family::Declared(&rule.name));
+                self.stated_name(path).map_or_else(|| Family::Words(split(index, path).words), Family::Declared);
             families.entry(family).or_default().push(index);
         }
 
@@ -57,13 +59,19 @@ impl Grouping {
         let mut declared = BTreeMap::<&str, Vec<Candidate<'_>>>::new();
         let mut all = Vec::new();
         let mut exact_keys = Vec::new();
+        let mut replaced_keys = BTreeMap::new();
         for (family, indexes) in families {
             let named = indexes.into_iter().filter_map(|index| {
                 Some(NamedFile { index, file: files.get(index)?, split: split(index, paths.get(index)?) })
             });
             let candidates = candidates(named.collect(), now);
             let (name, sources) = match family {
-                Family::Declared(name) => (Some(name), vec![candidates]),
+                Family::Declared(name) => {
+                    let sources = inferred_sources(candidates, files);
+                    let keys = sources.iter().filter_map(|source| Some(naming::keys(source, &paths)?.possible));
+                    replaced_keys.insert(name, keys.collect());
+                    (Some(name), vec![sources.into_iter().flatten().collect()])
+                }
                 Family::Words(_) => (None, divide_by_source(candidates, files)),
             };
             for source in sources {
@@ -78,13 +86,21 @@ impl Grouping {
                     }
                 }
                 if let Some(keys) = naming::keys(&unnamed, &paths) {
-                    all.push(self.dated(keys.usual, unnamed, files, now));
+                    all.push(BackupSeries {
+                        inferred_keys: vec![keys.possible],
+                        ..self.dated(keys.usual, unnamed, files, now)
+                    });
                     exact_keys.push(keys.exact);
                 }
             }
         }
         for (name, candidates) in declared {
-            all.push(BackupSeries { is_declared: true, ..self.dated(name.to_owned(), candidates, files, now) });
+            let inferred_keys = replaced_keys.remove(name).unwrap_or_default();
+            all.push(BackupSeries {
+                is_declared: true,
+                inferred_keys,
+                ..self.dated(name.to_owned(), candidates, files, now)
+            });
         }
         naming::make_unique(all.iter_mut().map(|series| &mut series.key).collect(), exact_keys);
         all.sort_by(|first, second| first.key.cmp(&second.key));
@@ -103,8 +119,29 @@ impl Grouping {
             .filter_map(|candidate| files.get(candidate.index).map(|file| (candidate, file)))
             .collect();
         let (backups, has_times_of_copy) = oldest_first(&mut members, &self.zone, now);
-        BackupSeries { key, is_declared: false, backups, has_times_of_copy }
+        BackupSeries { key, inferred_keys: Vec::new(), is_declared: false, backups, has_times_of_copy }
     }
+}
+
+/// Reads the names of files that are known to be one series.
+pub(super) fn candidates_of<'a>(files: &'a [BackupFile<'a>], now: Timestamp) -> Vec<Candidate<'a>> {
+    let paths: Vec<&str> = files.iter().map(|file| intended_path(file.path)).collect();
+    let random_words = random_words::find(&paths);
+    let named = |(index, file)| NamedFile {
+        index,
+        file,
+        split: SplitPath::with_id(paths[index], random_words.get(&index).copied()),
+    };
+    candidates(files.iter().enumerate().map(named).collect(), now)
+}
+
+/// Divides the files of a stated series as if the user had said nothing.
+fn inferred_sources<'a>(candidates: Vec<Candidate<'a>>, files: &[BackupFile<'_>]) -> Vec<Vec<Candidate<'a>>> {
+    let mut by_words = BTreeMap::<String, Vec<Candidate<'a>>>::new();
+    for mut candidate in candidates {
+        by_words.entry(std::mem::take(&mut candidate.words)).or_default().push(candidate);
+    }
+    by_words.into_values().flat_map(|family| divide_by_source(family, files)).collect()
 }
 
 /// Divides files with the same words into their sources. A file that was replaced belongs to the source of the one that
@@ -152,8 +189,10 @@ fn candidates(files: Vec<NamedFile<'_>>, now: Timestamp) -> Vec<Candidate<'_>> {
     let mut candidates = Vec::new();
     for files in by_form.into_values() {
         let stamps = dating::stamps(&files.iter().map(|named| named.sample(now)).collect::<Vec<_>>());
+        let first = candidates.len();
         candidates
             .extend(files.into_iter().zip(stamps).map(|(named, stamp)| named.candidate(stamp, may_be_copies, now)));
+        naming::mark_calendar_slots(&mut candidates[first..]);
     }
     candidates
 }
@@ -191,6 +230,8 @@ impl<'a> NamedFile<'a> {
             names_source: self.split.names_source,
             slots: sources::slots(intended_path(self.file.path), &self.split.fields, stamp.as_ref()),
             stamp,
+            words: self.split.words,
+            calendar_slots: Vec::new(),
         }
     }
 }

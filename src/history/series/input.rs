@@ -1,11 +1,13 @@
 //! Defines what is known about the files before they are sorted into series.
 
 use std::str::FromStr;
+use std::sync::Arc;
 
-use globset::{GlobBuilder, GlobMatcher};
 use jiff::Timestamp;
 use jiff::tz::TimeZone;
 
+use super::pattern::FilePattern;
+use super::tables::SeriesTables;
 use crate::document::{ArchiveRecord, Overall, ReceiptSummary};
 
 /// The suffixes that programs give a file until they have finished writing it.
@@ -53,15 +55,27 @@ impl<'a> From<&'a ArchiveRecord> for BackupFile<'a> {
 /// The settings with which files are grouped and dated.
 #[derive(Debug, Clone)]
 pub struct Grouping {
-    /// The series that the user has defined. The first rule that matches a file applies.
+    /// The series of the configuration. They take precedence over `rules`.
+    pub tables: Arc<SeriesTables>,
+    /// The values of `--group`. The first rule that matches a file applies.
     pub rules: Vec<GroupRule>,
     /// The zone of the times in names, unless the files show another one.
     pub zone: TimeZone,
 }
 
+impl Grouping {
+    /// Returns the name that the user has given to the series of the file at `path`.
+    pub fn stated_name(&self, path: &str) -> Option<&str> {
+        match self.tables.of(path) {
+            Some(table) => Some(&table.name),
+            None => self.rules.iter().find(|rule| rule.matches(path)).map(GroupRule::name),
+        }
+    }
+}
+
 impl Default for Grouping {
     fn default() -> Self {
-        Self { rules: Vec::new(), zone: TimeZone::UTC }
+        Self { tables: Arc::default(), rules: Vec::new(), zone: TimeZone::UTC }
     }
 }
 
@@ -69,7 +83,7 @@ impl Default for Grouping {
 #[derive(Debug, Clone)]
 pub struct GroupRule {
     pub(super) name: String,
-    pattern: GlobMatcher,
+    pattern: FilePattern,
 }
 
 impl GroupRule {
@@ -78,9 +92,14 @@ impl GroupRule {
         &self.name
     }
 
+    /// Returns the pattern of its files.
+    pub fn pattern(&self) -> &FilePattern {
+        &self.pattern
+    }
+
     /// Whether the file at `path` belongs to the series.
     pub fn matches(&self, path: &str) -> bool {
-        self.pattern.is_match(intended_path(path))
+        self.pattern.matches(intended_path(path))
     }
 }
 
@@ -90,10 +109,7 @@ impl FromStr for GroupRule {
     fn from_str(text: &str) -> Result<Self, String> {
         let parts = text.split_once('=').filter(|(name, glob)| !name.is_empty() && !glob.is_empty());
         let (name, glob) = parts.ok_or("expected NAME=GLOB, such as shop=shop-*.tar.gz")?;
-        let anywhere = format!("**/{}", glob.trim_start_matches("./").trim_start_matches('/'));
-        let glob =
-            GlobBuilder::new(&anywhere).literal_separator(true).build().map_err(|error| error.kind().to_string())?;
-        Ok(Self { name: name.to_owned(), pattern: glob.compile_matcher() })
+        Ok(Self { name: name.to_owned(), pattern: glob.parse()? })
     }
 }
 

@@ -4,13 +4,17 @@
 //! path ──► fields ──► same words ──► dating ──► sources ──► ordering, naming
 //! ```
 //! Files are grouped by how their fields behave over time, so a name needs no known format. Receipts and the user's
-//! rules take precedence.
+//! tables and rules take precedence.
 
+mod age_limit;
 mod dating;
+mod draft_patterns;
+mod draft_schedule;
 mod grouping;
 mod input;
 mod naming;
 mod ordering;
+mod pattern;
 mod random_words;
 mod reading;
 mod released_names;
@@ -18,16 +22,25 @@ mod rhythm;
 mod schedule;
 mod sources;
 mod strays;
+mod table;
+mod tables;
 mod time;
+mod weekdays;
 
+pub use age_limit::{AgeLimit, AgeOrigin};
+pub use draft_patterns::{literal_pattern, propose_patterns};
 pub use grouping::{BackupSeries, words_of};
 pub use input::{BackupFile, GroupRule, Grouping, final_path, intended_path, name_before_rejection};
 pub use naming::{had_series_name, short_name, split_suffix};
 pub use ordering::{DatedBackup, rotation};
+pub use pattern::FilePattern;
 pub use released_names::{directory_words, identifying_words};
 pub use schedule::Schedule;
 pub use strays::{Strays, strays};
+pub use table::{MaxAge, SeriesTable};
+pub use tables::SeriesTables;
 pub use time::date_in;
+pub use weekdays::Weekdays;
 
 #[cfg(test)]
 mod tests {

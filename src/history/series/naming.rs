@@ -5,34 +5,100 @@ use std::ops::Range;
 
 use veritar_core::base_name_str;
 
+use super::reading::date_at;
 use super::released_names::released_key;
-use super::sources::{Candidate, Role};
-use crate::fields::SplitPath;
+use super::sources::{Candidate, Role, Slot};
+use crate::fields::{Field, FieldKind, Level, SplitPath};
 
 pub(super) struct Keys {
     pub(super) usual: String,
     /// The key to use if another series has the same usual one.
     pub(super) exact: String,
+    /// Every key that the series would have if it were named after another of its files.
+    pub(super) possible: BTreeSet<String>,
 }
 
 /// Returns `None` if there are no files.
 pub(super) fn keys(files: &[Candidate<'_>], paths: &[&str]) -> Option<Keys> {
-    let newest = files.last()?;
-    let path = paths.get(newest.index)?;
-    let exact = masked(path, newest, files);
-    let released = released_key(path);
-    let is_unchanged = files.iter().filter_map(|file| paths.get(file.index)).all(|path| released_key(path) == released);
-    Some(Keys { usual: if is_unchanged { released } else { released_key(&exact) }, exact })
+    let mut changing = changing_slots(files);
+    let forms: Vec<String> = files.iter().map(|file| masked(paths[file.index], file, &changing)).collect();
+    let (typical, exact) = typical_form(files, &forms)?;
+    changing.extend(&typical.calendar_slots);
+    let lasting = released_key(&masked(paths[typical.index], typical, &changing));
+
+    // The spelling of earlier releases is kept, unless it has a part of the date.
+    let released = released_key(paths[typical.index]);
+    let is_unchanged = files.iter().all(|file| released_key(paths[file.index]) == released);
+    let characters = |key: &str| key.chars().filter(|letter| letter.is_alphanumeric()).count();
+    let has_date = released.contains(|letter: char| letter.is_ascii_digit()) || !typical.calendar_slots.is_empty();
+    let is_lasting = is_unchanged && (!has_date || characters(&released) <= characters(&lasting));
+    let usual = if is_lasting { released.clone() } else { lasting };
+
+    let mut possible = BTreeSet::from([usual.clone()]);
+    possible.extend(is_unchanged.then_some(released));
+    for form in BTreeSet::from_iter(&forms) {
+        possible.extend([released_key(form), form.clone()]);
+    }
+    Some(Keys { usual, exact: exact.clone(), possible })
+}
+
+/// Marks the slots that follow the calendar in all `files` of one form, even if they have not changed yet.
+pub(super) fn mark_calendar_slots(files: &mut [Candidate<'_>]) {
+    let mut slots: Vec<Slot> = files.first().iter().flat_map(|first| &first.slots).map(|(slot, _)| *slot).collect();
+    for file in files.iter() {
+        slots.retain(|slot| file.slots.iter().any(|(own, field)| own == slot && repeats_date(field, file)));
+    }
+    for file in files {
+        file.calendar_slots.clone_from(&slots);
+    }
+}
+
+/// Whether a field after the date is the year, month, week or weekday of that date, or a zone with summer time.
+fn repeats_date(field: &Field<'_>, file: &Candidate<'_>) -> bool {
+    let Some(date) = file.stamp.as_ref().and_then(|stamp| date_at(stamp.start)) else { return false };
+    if file.date_start > Some(field.start) || field.is_attached() {
+        return false;
+    }
+    let is_zone = field.kind == FieldKind::TimeWord && field.text.ends_with('T') && field.text != "GMT";
+    let is_unit = |unit: &&str| date.strftime(unit).to_string() == field.text;
+    is_zone || ["%Y", "%m", "%b", "%B", "%V", "%W", "%U", "%a", "%A"].iter().any(is_unit)
+}
+
+/// Chooses the form after which a series is named. It must not depend on which kind of file the last night has added.
+fn typical_form<'f, 'a>(files: &'f [Candidate<'a>], forms: &'f [String]) -> Option<(&'f Candidate<'a>, &'f String)> {
+    let commonest = files.iter().map(rarity).min()?;
+    let usual = files.iter().zip(forms).filter(|(file, _)| rarity(file) == commonest);
+    let mut turns: Vec<&String> = usual.map(|(_, form)| form).collect();
+    turns.dedup();
+
+    let mut seen = BTreeSet::new();
+    let recurring: BTreeSet<&String> = turns.iter().copied().filter(|form| !seen.insert(*form)).collect();
+    let typical = if recurring.len() > 1 { recurring.first()? } else { turns.last()? };
+    files.iter().zip(forms).rfind(|(_, form)| form == typical)
+}
+
+/// Ranks a file by how rarely a job writes one with its tier and level.
+fn rarity(file: &Candidate<'_>) -> (Option<usize>, bool) {
+    let tier = file.tier().unwrap_or_default().to_ascii_lowercase();
+    let rank = ["hour", "da", "night", "week", "month", "year"].iter().position(|start| tier.starts_with(start));
+    (rank, file.level() == Some(Level::Full))
+}
+
+/// Returns the slots that do not have the same value in all files.
+pub(super) fn changing_slots(files: &[Candidate<'_>]) -> BTreeSet<Slot> {
+    let mut slots: BTreeSet<Slot> = files.iter().flat_map(|file| &file.slots).map(|(slot, _)| *slot).collect();
+    slots.retain(|slot| files.array_windows().any(|[one, next]| one.value(*slot) != next.value(*slot)));
+    slots
 }
 
 /// Replaces the date and the changing fields with `#`, and removes changing tiers and levels.
-fn masked(path: &str, file: &Candidate<'_>, series: &[Candidate<'_>]) -> String {
+fn masked(path: &str, file: &Candidate<'_>, changing: &BTreeSet<Slot>) -> String {
     let is_in_slot = |offset: usize| file.slots.iter().any(|(_, field)| field.range().contains(&offset));
     let date = SplitPath::of(path).fields.into_iter().filter(|field| !is_in_slot(field.start));
     let mut edits: Vec<(Range<usize>, bool)> = date.map(|field| (field.range(), true)).collect();
     for (slot, field) in &file.slots {
         let is_unit = slot.role == Role::Cycle && field.preceded_by.is_ascii_digit();
-        if is_unit || series.iter().any(|other| other.value(*slot) != Some(field.text)) {
+        if is_unit || changing.contains(slot) {
             edits.push((field.range(), slot.role < Role::Tier));
         }
     }

@@ -82,7 +82,7 @@ impl Rhythm {
     }
 }
 
-fn are_alike(gap: i64, other: i64) -> bool {
+pub(super) fn are_alike(gap: i64, other: i64) -> bool {
     (gap - other).abs() * JITTER_DIVISOR <= gap
 }
 

@@ -49,6 +49,10 @@ pub(super) struct Candidate<'a> {
     /// Whether only the newest member gives that estimate.
     pub(super) is_dated_by_member: bool,
     pub(super) names_source: bool,
+    /// The words of its path.
+    pub(super) words: String,
+    /// The slots that will change with the calendar.
+    pub(super) calendar_slots: Vec<Slot>,
     /// The fields that are not part of the date.
     pub(super) slots: Vec<(Slot, Field<'a>)>,
 }
@@ -75,7 +79,7 @@ impl<'a> Candidate<'a> {
         self.has_dated_name && levels.any(|(_, field)| Some(field.start) > self.date_start)
     }
 
-    fn tier(&self) -> Option<&'a str> {
+    pub(super) fn tier(&self) -> Option<&'a str> {
         self.slots.iter().rfind(|(slot, _)| slot.role == Role::Tier).map(|(_, field)| field.text)
     }
 }

@@ -1,6 +1,7 @@
 //! Defines [`ArchivePath`], which lets other crates treat local files, objects in a store and standard input alike.
 
 mod file_version;
+mod spellings;
 mod stored_object;
 
 use std::ffi::{OsStr, OsString};
@@ -16,6 +17,7 @@ use veritar_core::escaped;
 use crate::source::{ObjectUrl, ReadAt, SizedFile, SourceReader};
 
 pub use file_version::{file_version, hash_file_times, hash_file_times_if_exists};
+pub use spellings::absolute_spellings;
 pub use stored_object::StoredObject;
 
 /// The location of an archive, or of a directory of archives.

@@ -26,7 +26,9 @@ pub(crate) use file::OpenFile;
 pub use file::{modified_time, open_file};
 pub use guarded_map::prefetch;
 pub use memory::{MemorySource, SplitSource};
-pub use object::{Object, ObjectInfo, ObjectLock, ObjectLockMode, ObjectUrl, STORE_WARNINGS, Upload};
+pub use object::{
+    Object, ObjectInfo, ObjectLock, ObjectLockMode, ObjectUrl, STORE_WARNINGS, Upload, is_in_cold_storage,
+};
 pub use read_ahead::ReadAhead;
 pub use read_at::{ReadAt, SizedFile};
 pub use scratch::{Scratch, whole_content};

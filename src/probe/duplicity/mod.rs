@@ -24,7 +24,8 @@ use crate::kind::{DecodedContent, Probe, ProbeInput, ProbeKind};
 use crate::result::ProbeResult;
 use crate::settings::has_word;
 use manifest::VolumeList;
-use name::{BackupTime, FileRole, SetFile};
+
+pub use name::{BackupTime, FileRole, SetFile};
 
 pub(crate) const KIND: ProbeKind = ProbeKind {
     name: "duplicity",

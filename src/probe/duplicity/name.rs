@@ -5,22 +5,29 @@
 
 /// The role of a file in its backup set.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(super) enum FileRole {
+pub enum FileRole {
+    /// The list of the volumes.
     Manifest,
     /// A volume with its number, which starts at 1.
     Volume(u64),
+    /// The checksums of all files that the set adds or changes, and the names of those that it deletes.
     Signatures,
 }
 
 /// The time of a backup, as in `20261225T213012Z`.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub(super) struct BackupTime {
+pub struct BackupTime {
     pub(super) text: String,
     /// The digits as one number, so that a later time has a greater number.
     pub(super) number: u64,
 }
 
 impl BackupTime {
+    /// Returns the time in the basic format of ISO 8601.
+    pub fn as_str(&self) -> &str {
+        &self.text
+    }
+
     fn parse(text: &str) -> Option<Self> {
         let (date, time) = text.strip_suffix('Z')?.split_once('T')?;
         let number = format!("{date}{time}").parse().ok()?;
@@ -30,18 +37,23 @@ impl BackupTime {
 
 /// The parsed name of a file in a backup set.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub(super) struct SetFile {
-    pub(super) role: FileRole,
+pub struct SetFile {
+    /// The value of `--file-prefix`, or of its variant for this role.
+    pub prefix: String,
+    /// What the file contains.
+    pub role: FileRole,
     /// The time of the previous backup, if the set is incremental.
-    pub(super) previous: Option<BackupTime>,
-    pub(super) time: BackupTime,
-    pub(super) is_encrypted: bool,
+    pub previous: Option<BackupTime>,
+    /// The time of the set.
+    pub time: BackupTime,
+    /// Whether the name ends in `.gpg`.
+    pub is_encrypted: bool,
 }
 
 impl SetFile {
     /// Parses a file name, which may begin with a `--file-prefix`.
-    pub(super) fn parse(name: &str) -> Option<Self> {
-        let (_prefix, name) = name.rsplit_once("duplicity-")?;
+    pub fn parse(name: &str) -> Option<Self> {
+        let (prefix, name) = name.rsplit_once("duplicity-")?;
         let parts: Vec<&str> = name.split('.').collect();
         let (previous, time, rest) = match parts.as_slice() {
             ["full" | "full-signatures", time, rest @ ..] => (None, time, rest),
@@ -56,7 +68,13 @@ impl SetFile {
             [volume, "difftar", layer @ ..] => (FileRole::Volume(volume.strip_prefix("vol")?.parse().ok()?), layer),
             _ => return None,
         };
-        Some(Self { role, previous, time: BackupTime::parse(time)?, is_encrypted: layer == ["gpg"] })
+        Some(Self {
+            prefix: prefix.to_owned(),
+            role,
+            previous,
+            time: BackupTime::parse(time)?,
+            is_encrypted: layer == ["gpg"],
+        })
     }
 
     /// The name of a volume in this set, without any prefix and without the suffix of its compression or encryption.

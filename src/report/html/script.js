@@ -6,7 +6,7 @@ const report = JSON.parse(document.getElementById("data").textContent);
 /** The names of parts and products, in the order of the page. */
 const PARTS = {
   swarm: "Swarm", ucp: "UCP", dtr: "DTR metadata", images: "DTR images", registry: "DTR images", mke: "MKE 4", msr: "MSR 4",
-  etcd: "etcd", duplicity: "duplicity", gitlab: "GitLab", hashicorp: "HashiCorp", "home-assistant": "Home Assistant", openshift: "OpenShift",
+  etcd: "etcd", duplicati: "Duplicati", duplicity: "duplicity", gitlab: "GitLab", hashicorp: "HashiCorp", "home-assistant": "Home Assistant", openshift: "OpenShift",
   postgres: "PostgreSQL", redis: "Redis", sql: "SQL dump", sqlite: "SQLite", velero: "Velero",
 };
 

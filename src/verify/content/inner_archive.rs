@@ -184,6 +184,8 @@ impl InnerArchive {
                 if is_empty_backup {
                     content.set_faults([no_backup::archive_without_members()]);
                 }
+                // A run of duplicity without changes writes archives without members.
+                content.duplicity_changes = name.is_duplicity_archive().then(Box::default);
                 content
             }
             _ => {
@@ -225,7 +227,7 @@ impl InnerArchive {
             return Ok(not_read("raise --limit nested-archives=N"));
         }
         let options = if is_single_file { &self.options.base } else { self.options.for_container() };
-        let read = read_opened(reader, options, secrets, None, Default::default(), &[], MemberDigests::Discard)?;
+        let mut read = read_opened(reader, options, secrets, None, Default::default(), &[], MemberDigests::Discard)?;
         let is_encrypted = read.read_outcome.layers.iter().any(|layer| layer.encrypted)
             || read.verified.as_ref().is_some_and(|verified| verified.has_encrypted_members);
         let only_file = read.verified.as_ref().and_then(|verified| verified.databases.first()).cloned();
@@ -233,6 +235,10 @@ impl InnerArchive {
         let wraps_empty_wal_database =
             read.verified.as_ref().is_some_and(|verified| verified.purposes.is_empty_wal_database);
         let hollow = read.verified.as_ref().map(|verified| Box::new(verified.purposes.hollow.clone()));
+        let duplicity_changes = match &mut read.verified {
+            Some(verified) if read.read_outcome.is_complete() => verified.facts.duplicity_changes.take(),
+            _ => None,
+        };
         let Verification { outcome, contents, facts } = read.conclude(options);
         let database = match is_single_file {
             true => only_file.map(|database| Database { is_packed: true, ..database }),
@@ -250,6 +256,7 @@ impl InnerArchive {
             counts,
             database,
             facts,
+            duplicity_changes,
             sql,
             wraps_empty_wal_database,
             hollow,

@@ -33,6 +33,7 @@ use veritar_probe::{
     database_log_probe,
 };
 
+use crate::duplicity::ChangeList;
 use crate::options::VerifyOptions;
 use crate::split::is_part_member;
 use feed::Feed;
@@ -62,6 +63,8 @@ pub(crate) struct MemberResult {
     pub(crate) database: Option<Database>,
     /// The facts about a member that was verified like an archive.
     pub(crate) facts: Option<Box<Facts>>,
+    /// The paths in a member that duplicity has written, if it was read to its end.
+    pub(crate) duplicity_changes: Option<Box<ChangeList>>,
     /// What the statements say, if the member is SQL inside any layers.
     pub(crate) sql: Option<SqlTraits>,
     /// Whether the member is a pointer of Git LFS.

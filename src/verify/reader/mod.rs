@@ -347,6 +347,10 @@ impl ArchiveReader {
         self.is_by_duplicity = name.is_duplicity_archive();
     }
 
+    pub(crate) fn is_directory(&self) -> bool {
+        self.outcome.is_directory
+    }
+
     /// Whether the archive is a volume or a signature file of duplicity.
     pub(crate) fn is_by_duplicity(&self) -> bool {
         self.is_by_duplicity

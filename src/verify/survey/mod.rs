@@ -6,19 +6,21 @@ mod sizes;
 
 use veritar_core::{Entry, Finding, Secret, known_size, normalized, to_u64};
 
-use crate::compare::members::PathFilter;
 use cluster::ClusterState;
 use required::RequiredPaths;
 use sizes::Sizes;
 
 pub use cluster::ClusterObjects;
+pub use required::RequiredPattern;
 pub use sizes::SizedPath;
 
 /// Selects the information that a verification collects in addition to its verdict.
 #[derive(Debug, Clone, Default)]
 pub struct SurveyRequest {
-    /// The patterns that must each match a file with content, as typed and compiled.
-    pub required: Vec<(String, PathFilter)>,
+    /// The patterns that must each match a file with content.
+    pub required: Vec<RequiredPattern>,
+    /// The patterns whose matches are only recorded in the facts, because another archive of the chain may have them.
+    pub recorded: Vec<RequiredPattern>,
     /// Whether to make an [`Overview`].
     pub wants_overview: bool,
     /// Whether the members are not searched for private keys, because no report lists those.
@@ -63,6 +65,7 @@ pub struct Overview {
 
 pub(crate) struct Survey {
     required: RequiredPaths,
+    recorded: RequiredPaths,
     sizes: Option<Sizes>,
     cluster: Option<ClusterState>,
     wants_swarm_settings: bool,
@@ -77,10 +80,11 @@ pub(crate) struct Survey {
 
 impl Survey {
     pub(crate) fn of(request: SurveyRequest) -> Option<Box<Self>> {
-        let wants_all_members = request.wants_overview || !request.required.is_empty();
+        let wants_all_members = request.wants_overview || !request.required.is_empty() || !request.recorded.is_empty();
         (wants_all_members || request.wants_swarm_settings).then(|| {
             Box::new(Self {
                 required: RequiredPaths::new(request.required),
+                recorded: RequiredPaths::new(request.recorded),
                 sizes: request.wants_overview.then(Sizes::default),
                 cluster: (request.wants_overview || request.wants_swarm_settings).then(ClusterState::default),
                 wants_swarm_settings: request.wants_swarm_settings,
@@ -99,6 +103,7 @@ impl Survey {
         }
         let path = normalized(entry.path);
         self.required.add_entry(&path, entry);
+        self.recorded.add_entry(&path, entry);
         if !entry.kind.is_file() {
             return;
         }
@@ -126,13 +131,31 @@ impl Survey {
 
     pub(crate) fn end(&mut self) {
         let Some((path, size)) = self.current.take() else { return };
-        self.required.add_file(&path, size.unwrap_or(self.bytes) > 0);
+        self.add_restored(&path, size.unwrap_or(self.bytes));
         // The holes of a sparse file take no space.
         if let Some(sizes) = &mut self.sizes {
             sizes.add(&path, self.bytes);
             self.total_bytes = self.total_bytes.saturating_add(self.bytes);
         }
         self.cluster.iter_mut().for_each(ClusterState::end);
+    }
+
+    /// Adds a file that a restore creates.
+    pub(crate) fn add_restored(&mut self, path: &[u8], bytes: u64) {
+        self.required.add_file(path, bytes > 0);
+        self.recorded.add_file(path, bytes > 0);
+    }
+
+    /// Says that the members so far only hold the files that a restore creates.
+    pub(crate) fn forget_members(&mut self) {
+        self.recorded.clear();
+    }
+
+    /// Adds a file that an incremental archive only lists.
+    pub(crate) fn add_unchanged(&mut self, directory: &[u8], name: &[u8]) {
+        if !self.recorded.is_empty() {
+            self.recorded.add_unchanged(&normalized(&[directory, b"/", name].concat()));
+        }
     }
 
     pub(crate) fn set_unlock_keys(&mut self, keys: &[Secret]) {
@@ -146,7 +169,10 @@ impl Survey {
         self.required.check()
     }
 
-    pub(crate) fn add_swarm_settings(&self, facts: &mut veritar_history::Facts) {
+    pub(crate) fn add_facts(&self, facts: &mut veritar_history::Facts) {
+        if facts.duplicity.as_ref().is_none_or(|chain| chain.bytes.is_some()) {
+            facts.required = self.recorded.matches();
+        }
         if let Some(cluster) = self.cluster.as_ref().filter(|_| self.wants_swarm_settings) {
             cluster.add_settings(facts);
         }

@@ -1,22 +1,25 @@
 //! Checks that patterns match files with content.
 
 use std::collections::HashSet;
+use std::sync::Arc;
 
 use veritar_core::{Entry, EntryKind, Finding, Location, clipped_path, code, escaped_short, normalized};
+use veritar_history::{RequiredFiles, RequiredMatches};
 
 use crate::compare::members::PathFilter;
 
-/// This many matches of a pattern are remembered, because a later member can replace one.
-const MAX_WITNESSES: usize = 16;
 /// With more empty files than this, no hard link counts as content.
 const MAX_EMPTY_FILES: usize = 1 << 20;
 
 struct Requirement {
     pattern: String,
-    filter: PathFilter,
-    witnesses: Vec<Vec<u8>>,
+    filter: Arc<PathFilter>,
+    matches: RequiredMatches,
     first_match: Option<String>,
 }
+
+/// A pattern as typed and compiled.
+pub type RequiredPattern = (String, Arc<PathFilter>);
 
 pub(super) struct RequiredPaths {
     requirements: Vec<Requirement>,
@@ -25,8 +28,9 @@ pub(super) struct RequiredPaths {
 }
 
 impl RequiredPaths {
-    pub(super) fn new(patterns: Vec<(String, PathFilter)>) -> Self {
-        let requirement = |(pattern, filter)| Requirement { pattern, filter, witnesses: Vec::new(), first_match: None };
+    pub(super) fn new(patterns: Vec<RequiredPattern>) -> Self {
+        let requirement =
+            |(pattern, filter)| Requirement { pattern, filter, matches: RequiredMatches::default(), first_match: None };
         Self { requirements: patterns.into_iter().map(requirement).collect(), empty: HashSet::new() }
     }
 
@@ -50,15 +54,35 @@ impl RequiredPaths {
         for requirement in self.requirements.iter_mut().filter(|requirement| requirement.filter.matches(path)) {
             let path = clipped_path(path);
             requirement.first_match.get_or_insert_with(|| escaped_short(path));
-            requirement.witnesses.retain(|witness| witness != path);
-            if has_content && requirement.witnesses.len() < MAX_WITNESSES {
-                requirement.witnesses.push(path.to_vec());
-            }
+            requirement.matches.add(path, has_content);
         }
     }
 
+    pub(super) fn add_unchanged(&mut self, path: &[u8]) {
+        for requirement in self.requirements.iter_mut().filter(|requirement| requirement.filter.matches(path)) {
+            requirement.matches.unchanged.add(clipped_path(path));
+        }
+    }
+
+    pub(super) fn is_empty(&self) -> bool {
+        self.requirements.is_empty()
+    }
+
+    /// Forgets all members so far.
+    pub(super) fn clear(&mut self) {
+        *self = Self::new(self.requirements.drain(..).map(|own| (own.pattern, own.filter)).collect());
+    }
+
+    pub(super) fn matches(&self) -> RequiredFiles {
+        let mut files = RequiredFiles::default();
+        for requirement in &self.requirements {
+            files.insert(&requirement.pattern, requirement.matches.clone());
+        }
+        files
+    }
+
     pub(super) fn check(&self) -> (usize, Vec<Finding>) {
-        let unmet = self.requirements.iter().filter(|requirement| requirement.witnesses.is_empty());
+        let unmet = self.requirements.iter().filter(|requirement| requirement.matches.present.is_empty());
         (self.requirements.len(), unmet.map(Requirement::finding).collect())
     }
 }

@@ -16,6 +16,13 @@ pub(super) struct MemberPlace {
 }
 
 impl Verifier<'_> {
+    /// Says that duplicity has written the archive. It stores complete files below `snapshot`. Its other directories
+    /// hold pieces, deltas and signatures under the names of the files, so their content would look damaged.
+    pub(crate) fn expect_duplicity(&mut self) {
+        self.complete_files_prefix = b"snapshot/";
+        self.facts.duplicity_changes = Some(Box::default());
+    }
+
     /// Starts to check the content of a file. The check is skipped if the user has excluded the file, or if the probes
     /// of the rules already cover it.
     pub(super) fn begin_content_check(&mut self, entry: &Entry<'_>, size: u64, requests: &[ProbeRequest]) {
@@ -125,6 +132,9 @@ impl Verifier<'_> {
             self.single_file.is_none() && self.purposes.add(path, offset, self.facts.census.current.modified, &result);
         if !is_script {
             self.facts.add_checked(path, &result);
+        }
+        if let (Some(sets), Some(changes)) = (&mut self.facts.duplicity_sets, result.duplicity_changes) {
+            sets.add_changes(path, *changes);
         }
         // Stored receipts list every intact script with rows, which would look lost if it were left out now.
         let is_intact = result.content.as_ref().is_some_and(|content| content.result.faults().is_empty());

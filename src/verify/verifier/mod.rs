@@ -27,6 +27,7 @@ use crate::backup_manifest::BackupManifest;
 use crate::compare::members::PathFilter;
 use crate::content::{ContentCheck, ContentCounts, DatabaseList, DeferredChecks, MemberPurposes};
 use crate::digest::{ArchiveDigests, ContentHasher, Digests, HashAlgorithms, HashedContent, MemberHasher};
+use crate::duplicity::DELETED;
 use crate::error::Error;
 use crate::facts::FactCollector;
 use crate::member_list::MemberRecorder;
@@ -201,7 +202,7 @@ impl<'s> Verifier<'s> {
             databases: DatabaseList::default(),
             survey: None,
             recorder: None,
-            facts: FactCollector::new(is_single_file),
+            facts: FactCollector::new(is_single_file, reader.is_directory()),
             purposes: MemberPurposes::default(),
             has_data: false,
             has_encrypted_members: false,
@@ -213,11 +214,6 @@ impl<'s> Verifier<'s> {
             is_after_end: false,
             is_size_unknown: false,
         }
-    }
-
-    /// Leaves out the content checks for members outside `directory`, which ends with a slash.
-    pub(crate) fn check_content_only_below(&mut self, directory: &'static [u8]) {
-        self.complete_files_prefix = directory;
     }
 
     /// Gives the census an item for each of these paths.
@@ -446,7 +442,12 @@ impl Sink for Verifier<'_> {
         }
 
         self.limits.budget().begin_member(entry.offset, entry.kind != EntryKind::Sparse);
-        self.evaluator.entry(entry);
+        if self.facts.duplicity_changes.is_some() && entry.path.starts_with(DELETED) && entry.size == 0 {
+            // duplicity marks a deleted directory with an empty file, which the marks for its content follow.
+            self.evaluator.entry(&Entry { kind: EntryKind::Directory, ..entry.clone() });
+        } else {
+            self.evaluator.entry(entry);
+        }
         self.facts.add_entry(entry);
         if let Some(survey) = &mut self.survey {
             survey.entry(entry);
@@ -510,6 +511,9 @@ impl Sink for Verifier<'_> {
         if let Some(survey) = &mut self.survey {
             survey.data(&chunk.bytes);
         }
+        if let Some(changes) = &mut self.facts.duplicity_changes {
+            changes.add_data(&chunk.bytes);
+        }
         self.probes.data(&chunk.bytes);
         if let (Waiting::EarlyFile, Some(file)) = (self.current.waiting, self.early_files.back_mut()) {
             file.update(&chunk.bytes);
@@ -537,7 +541,7 @@ impl Sink for Verifier<'_> {
     }
 
     fn directory_listing(&mut self, bytes: &[u8]) {
-        self.facts.add_listing(bytes);
+        self.facts.add_listing(bytes, self.survey.as_deref_mut());
         self.recorder.iter_mut().for_each(|recorder| recorder.directory_listing(bytes));
     }
 

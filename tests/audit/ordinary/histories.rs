@@ -1,6 +1,7 @@
 //! Compares the answers about simulated jobs with what happened to those jobs.
 
 use std::collections::BTreeSet;
+use std::sync::Arc;
 
 use jiff::tz::TimeZone;
 use serde_json::Value;
@@ -8,11 +9,12 @@ use support::by_tier;
 use support::shell::Shell;
 use veritar_audit::{Audit, AuditOptions, Readiness, audit};
 use veritar_history::document::{ArchiveRecord, Overall};
+use veritar_history::{SeriesTable, SeriesTables};
 
-use super::jobs::{File, History, Mishap, history};
+use super::jobs::{File, History, Mishap, history, later_history};
 use super::json_of;
 
-fn audit_of(history: &History) -> Audit {
+fn audit_of(history: &History, tables: &[SeriesTable]) -> Audit {
     let record = |file: &File| ArchiveRecord {
         source: file.path.clone(),
         verdict: if file.is_truncated { Overall::Fail } else { Overall::Pass },
@@ -25,6 +27,8 @@ fn audit_of(history: &History) -> Audit {
     records.sort_by(|one, other| one.source.cmp(&other.source));
     let mut options = AuditOptions::at(history.now);
     options.grouping.zone = TimeZone::posix(history.zone).unwrap();
+    options.grouping.tables = Arc::new(SeriesTables::new(tables.to_vec()));
+    options.series.wants_drafts = true;
     audit(&records, &options)
 }
 
@@ -32,7 +36,7 @@ fn audit_of(history: &History) -> Audit {
 fn mishaps_are_noticed_and_healthy_jobs_are_ready() {
     let (mut healthy, mut false_alarms, mut overlooked) = (0, 0, 0);
     for history in (0..by_tier(120, 20_000)).map(history).filter(|history| !history.hides_schedule) {
-        let audit = audit_of(&history);
+        let audit = audit_of(&history, &[]);
         let is_quiet = audit.verdict == Readiness::Ready && !audit.needs_attention();
         let is_healthy = history.mishap == Mishap::None;
         // Files that each count as a series are quiet only until someone sets a maximum age.
@@ -55,6 +59,65 @@ fn mishaps_are_noticed_and_healthy_jobs_are_ready() {
     }
     println!("{false_alarms} of {healthy} healthy histories are wrong; {overlooked} mishaps were overlooked");
     assert!(overlooked == 0 && false_alarms * 50 <= healthy);
+}
+
+fn is_silent(audit: &Audit) -> bool {
+    audit.verdict == Readiness::Ready && !audit.needs_attention()
+}
+
+/// Returns the next 40 nights of healthy jobs, or the next 40 runs of rarer ones.
+fn next_nights(seed: u64, first: &History) -> impl Iterator<Item = History> {
+    let runs_per_night = (24 / first.hours_between_runs).max(1);
+    (1..=40).step_by(by_tier(13, 1)).map(move |night| later_history(seed, night * runs_per_night, Some(Mishap::None)))
+}
+
+/// Returns healthy jobs that show their schedule, and that an audit groups correctly.
+fn regular_jobs() -> impl Iterator<Item = (u64, History, Audit)> {
+    (0..by_tier(12, 150)).filter_map(|seed| {
+        let history = later_history(seed, 0, Some(Mishap::None));
+        let audit = audit_of(&history, &[]);
+        let is_grouped = audit.series.listed.len() == history.files.iter().filter(|file| file.is_newest).count();
+        (is_grouped && !history.hides_schedule).then_some((seed, history, audit))
+    })
+}
+
+#[test]
+fn a_draft_keeps_healthy_nights_silent_and_reports_a_stopped_job() {
+    let mut wrong = Vec::new();
+    for (seed, first, audit) in regular_jobs() {
+        let tables: Vec<SeriesTable> = audit.series.drafts.into_iter().filter_map(|draft| draft.table).collect();
+        let mut audits = next_nights(seed, &first).map(|night| audit_of(&night, &tables));
+        let noisy = audits.find(|audit| !is_silent(audit) || audit.series.listed.len() != tables.len());
+
+        let stopped = audit_of(&later_history(seed, 40, Some(Mishap::Stopped)), &tables);
+        let reported = stopped.series.listed.iter().filter(|series| series.verdict == Readiness::NotReady).count();
+        if noisy.is_some() || reported != 1 {
+            let findings = noisy.iter().flat_map(|audit| &audit.series.listed).flat_map(|series| &series.findings);
+            let finding = findings.min_by_key(|finding| finding.precedence()).map(|finding| &finding.message);
+            wrong.push(format!("{}: {:?} {finding:?}", first.description, tables.first().map(SeriesTable::to_line)));
+        }
+    }
+    assert!(wrong.is_empty(), "{}", wrong.join("\n"));
+}
+
+#[test]
+fn inferred_names_stay_the_same() {
+    let names =
+        |audit: &Audit| -> Vec<String> { audit.series.listed.iter().map(|series| series.name.clone()).collect() };
+    let mut wrong = Vec::new();
+    // An upgrade may change a name that has a version.
+    for (seed, first, audit) in regular_jobs().filter(|(_, first, _)| !first.description.contains("VERSION")) {
+        let later = next_nights(seed, &first).map(|night| names(&audit_of(&night, &[])));
+        let all: BTreeSet<Vec<String>> = later.filter(|names| names.len() == audit.series.listed.len()).collect();
+        if all.len() > 1 {
+            wrong.push(format!(
+                "{}: {:?}",
+                first.description,
+                all.iter().take(3).map(|names| &names[0]).collect::<Vec<_>>()
+            ));
+        }
+    }
+    assert!(wrong.is_empty(), "{}", wrong.join("\n"));
 }
 
 /// Writes the archives with GNU tar. Only the newest of each source lacks the member `old`.

@@ -111,8 +111,14 @@ fn with_identifiers(path: &str, random: &mut Random) -> String {
 }
 
 pub(super) fn history(seed: u64) -> History {
+    later_history(seed, 0, None)
+}
+
+/// Returns the files of the same jobs after `further_runs`. `outcome` replaces the random mishap.
+pub(super) fn later_history(seed: u64, further_runs: i64, outcome: Option<Mishap>) -> History {
     let random = &mut Random::new(seed);
     let mishap = pick(random, &[Mishap::None, Mishap::None, Mishap::Stopped, Mishap::Truncated]);
+    let mishap = outcome.unwrap_or(mishap);
     let hours = pick(random, &[1, 6, 12, 24, 24, 24, 24, 7 * 24, HOURS_PER_MONTH]);
     let (is_dated, was_copied) = (random.below(4) > 0, random.below(4) == 0);
     let template = template(random, hours, is_dated);
@@ -145,23 +151,27 @@ pub(super) fn history(seed: u64) -> History {
     }
     let last_run = "2022-01-01T00:00:00Z".parse::<Timestamp>().unwrap() + seconds_below(random, 3 * 365 * 96) * 900;
     let last_run = last_run.to_zoned_datetime(TimeZone::posix(job_zone).unwrap());
-    let now = last_run.timestamp()
+    let due_before = |runs_ago: i64| match hours {
+        HOURS_PER_MONTH => &last_run - runs_ago.months(),
+        24.. => &last_run - (runs_ago * hours / 24).days(),
+        _ => &last_run - (runs_ago * hours).hours(),
+    };
+    let now = due_before(-further_runs).timestamp()
         + stagger * 3
         + SignedDuration::from_secs(jitter + 400)
         + seconds_below(random, hours * 1800);
     let (first_counter, upgrade_age) = (pick(random, &[700, 995, 5000]), pick(random, &[1, 3, 99]));
 
+    for _ in 0..further_runs {
+        random.below(2);
+    }
     let mut files = Vec::new();
     let mut overwritten = 0;
     for (source, number) in sources.iter().zip(0..) {
         let lost_runs = if mishap == Mishap::Stopped && number == 0 { (10 * 24 / hours).max(3) } else { 0 };
         for age in ages.iter().rev() {
-            let runs_ago = age + lost_runs;
-            let due = match hours {
-                HOURS_PER_MONTH => &last_run - runs_ago.months(),
-                24.. => &last_run - (runs_ago * hours / 24).days(),
-                _ => &last_run - (runs_ago * hours).hours(),
-            };
+            let runs_ago = age + lost_runs - further_runs;
+            let due = due_before(runs_ago);
             let start = &due + (stagger * number + seconds_below(random, jitter));
             let path = start
                 .strftime(&template)

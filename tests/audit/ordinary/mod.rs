@@ -2,6 +2,8 @@
 
 mod acceptances;
 mod chains;
+mod cold_storage;
+mod duplicity;
 mod histories;
 mod increments;
 mod jobs;
@@ -14,6 +16,7 @@ mod real_programs;
 mod schedules;
 mod sqlite_logs;
 mod steps;
+mod tables;
 mod unreadable;
 
 use base64::Engine as _;

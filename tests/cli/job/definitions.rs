@@ -55,6 +55,7 @@ fn the_help_lists_only_what_a_job_accepts() {
         "--merge",
         "--merge --merge-timeout=1h",
         "--report=json=x",
+        "--print-config",
         "--rules-path=/etc",
         "--passphrase-fd=0",
         "--passphrase-command=x",

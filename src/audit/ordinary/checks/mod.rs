@@ -3,19 +3,19 @@
 //! A series is only ready if each of the checks has returned its piece of the [`Evidence`]. A check that cannot do so
 //! reports an error instead.
 
+mod age;
 mod older;
 mod rehearsals;
+mod stated;
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use jiff::SignedDuration;
 use veritar_core::code::{self, Code, Severity};
 use veritar_core::{
-    Finding, Location, base_name_str, counted, escaped_message, escaped_short, human_bytes, human_duration,
-    shell_quoted,
+    Finding, Location, base_name_str, counted, escaped_message, escaped_short, human_bytes, shell_quoted,
 };
 use veritar_history::document::ArchiveRecord;
-use veritar_history::{CLOCK_TOLERANCE, ChainLink, Schedule, TimeSource};
+use veritar_history::{AgeLimit, CLOCK_TOLERANCE, ChainLink, MaxAge, Schedule, SeriesPosition, SeriesTable};
 
 use super::backup::{self, Backup, Condition};
 use super::chain_gaps::{self, ChainGap};
@@ -55,8 +55,13 @@ pub(super) fn check_series(
     details: &dyn Details,
 ) -> Option<Series> {
     let censuses = &|index| details.census(index);
+    let options = &*options.for_series(group.table);
     let backups = backup::oldest_first(group, options);
-    let schedule = Schedule::of(backups.iter().map(Backup::position).collect(), options.restore_time);
+    let runs = match group.inner_runs() {
+        Some(times) => times.into_iter().map(|time| SeriesPosition { numbered: None, taken: Some(time) }).collect(),
+        None => backups.iter().map(Backup::position).collect(),
+    };
+    let schedule = Schedule::of(runs, options.restore_time);
     let mut checks = Checks::new(group, &backups, schedule.as_ref(), records, observed, options);
 
     let evidence = match backups.iter().enumerate().rfind(|(_, backup)| !backup.is_deleted) {
@@ -70,6 +75,7 @@ pub(super) fn check_series(
             None
         }
     };
+    checks.check_statements(details);
     let compared = contents::compared(&backups, records);
     let indexes: Vec<_> = compared.iter().filter_map(|backup| Some((backup.record?, backup.start()))).collect();
     let choices = options.items.for_series(|name| group.is_meant_by(name));
@@ -87,7 +93,9 @@ pub(super) fn check_series(
     checks.suggest_increments();
     if evidence.is_some() {
         let findings = [frozen::check(&backups, records, censuses), lost_files::ordinary(&compared, details, &losses)];
-        findings.into_iter().flatten().for_each(|finding| _ = checks.add(finding));
+        for finding in findings.into_iter().flatten() {
+            checks.add(finding);
+        }
     }
 
     let by_findings = Readiness::of(&checks.findings, options.fail_on_warning);
@@ -102,7 +110,9 @@ pub(super) fn check_series(
         is_of_cluster,
         to_restore: if is_of_cluster { Vec::new() } else { to_restore },
         interval_days: schedule.as_ref().and_then(Schedule::interval_days),
-        max_age: checks.max_age(),
+        age_limit: checks.age_limit,
+        table: group.table.cloned(),
+        draft: None,
         findings: checks.findings,
         restored_with: None,
         muted: BTreeSet::new(),
@@ -114,8 +124,11 @@ pub(super) fn check_series(
     })
 }
 
-pub(super) fn how_to_ignore(series: &str) -> String {
-    format!("If no more backups are expected, add `--ignore-series {}`.", shell_quoted(series))
+pub(super) fn how_to_ignore(series: &str, table: Option<&SeriesTable>) -> String {
+    match table {
+        Some(_) => "If no more backups are expected, set `ignore = true` in its table.".to_owned(),
+        None => format!("If no more backups are expected, add `--ignore-series {}`.", shell_quoted(series)),
+    }
 }
 
 fn is_in_future(backup: &Backup, options: &AuditOptions) -> bool {
@@ -144,9 +157,8 @@ struct Checks<'a> {
     name: &'a str,
     /// All backups, oldest first. Other fields refer to them by position.
     backups: &'a [Backup],
-    has_times_of_copy: bool,
-    /// The limit from `--max-age`, if it applies.
-    stated_max_age: Option<SignedDuration>,
+    group: &'a Group<'a>,
+    age_limit: Option<AgeLimit>,
     gaps: BTreeMap<usize, ChainGap>,
     schedule: Option<&'a Schedule>,
     records: &'a [ArchiveRecord],
@@ -172,9 +184,14 @@ impl<'a> Checks<'a> {
         shrunk.extend(trends::file_size_of_first(backups));
         Self {
             name: &group.name,
-            has_times_of_copy: group.has_times_of_copy,
-            stated_max_age: options.max_age.filter(|_| !group.follows_own_schedule),
-            gaps: chain_gaps::find(backups, records, observed.has_history),
+            group,
+            age_limit: match group.follows_own_schedule {
+                true => {
+                    AgeLimit::of(group.table.filter(|table| table.max_age == Some(MaxAge::Unlimited)), None, schedule)
+                }
+                false => AgeLimit::of(group.table, options.max_age, schedule),
+            },
+            gaps: chain_gaps::find(backups, records, observed.has_history, group.table, &options.grouping.zone),
             backups,
             schedule,
             records,
@@ -259,32 +276,12 @@ impl<'a> Checks<'a> {
             }
             Err(BrokenChain::Link(link)) if link.path == newest.path => (name, link),
             Err(BrokenChain::Link(link)) => (format!("{name} is incremental and needs {}, which", link.name()), link),
-            Err(BrokenChain::NoFullBackup) => {
-                let message = format!("{name} is incremental, but no full backup was found before it");
-                let why = "An incremental backup contains only the files that have changed.";
-                let is_listed = self.record(newest).is_some_and(|record| record.facts().link != ChainLink::Full);
-                let otherwise = match self.links(position).last().filter(|_| !is_listed) {
-                    Some((_, first)) => format!(
-                        "If {} is a full backup, add `--full {}`. If all are, add `--full {}`.",
-                        first.name(),
-                        shell_quoted(base_name_str(&first.path)),
-                        shell_quoted(self.name)
-                    ),
-                    None => {
-                        "With `--exclude`, tar marks even a full backup as incomplete; put `full` into its name or give \
-                        it with `--full FILE`, and add `--severity tar/incremental=info`."
-                            .to_owned()
-                    }
-                };
-                let fix = format!(
-                    "Add the directory with the full backup to the command, or make a full backup. {otherwise}"
-                );
-                return self.refuse(explained(finding(&code::AUDIT_NEWEST_UNCHECKED, message), why, &fix));
-            }
+            Err(BrokenChain::NoFullBackup) => return self.refuse(self.no_full_backup(position, newest)),
         };
+        let is_of_duplicity = self.record(bad).is_some_and(|record| record.duplicity().is_some());
         self.refuse(match &bad.condition {
             Condition::Failed(problem) => Finding {
-                fix: problem.fix.clone().filter(|_| bad.record.is_none()),
+                fix: if bad.record.is_none() || is_of_duplicity { problem.fix.clone() } else { None },
                 ..finding(&code::AUDIT_NEWEST_FAILED, format!("{subject} does not pass: {}", problem.reason))
             },
             Condition::Unchecked(problem) => Finding {
@@ -296,6 +293,25 @@ impl<'a> Checks<'a> {
                 ..finding(&code::AUDIT_NEWEST_FAILED, format!("{subject} was deleted"))
             },
         })
+    }
+
+    fn no_full_backup(&self, position: usize, newest: &Backup) -> Finding {
+        const WITH_EXCLUDE: &str = "With `--exclude`, tar marks even a full backup as incomplete; put `full` into its \
+            name or give it with `--full FILE`, and add `--severity tar/incremental=info`.";
+        let is_listed = self.record(newest).is_some_and(|record| record.facts().link != ChainLink::Full);
+        let otherwise = if self.group.table.is_some_and(|table| !table.full.is_empty()) {
+            "Also check `full` in the table of the series.".to_owned()
+        } else if !is_listed && let Some((_, first)) = self.links(position).last() {
+            let [file, series] = [base_name_str(&first.path), self.name].map(shell_quoted);
+            format!("If {} is a full backup, add `--full {file}`. If all are, add `--full {series}`.", first.name())
+        } else {
+            WITH_EXCLUDE.to_owned()
+        };
+
+        let message = format!("{} is incremental, but no full backup was found before it", newest.name());
+        let why = "An incremental backup contains only the files that have changed.";
+        let fix = format!("Add the directory with the full backup to the command, or make a full backup. {otherwise}");
+        explained(finding(&code::AUDIT_NEWEST_UNCHECKED, message), why, &fix)
     }
 
     /// Returns the backup at `position` and those that it builds on, newest first, with their positions.
@@ -367,50 +383,12 @@ impl<'a> Checks<'a> {
         Some(UsualSize)
     }
 
-    fn max_age(&self) -> Option<SignedDuration> {
-        self.stated_max_age.or(self.schedule.map(Schedule::max_age))
-    }
-
-    fn check_age(&mut self, newest: &Backup) -> Option<Recent> {
-        const DATE_IT: &str = "Put the date into the file names, as in `shop-2026-12-21.tar.gz`.";
-        let name = newest.name();
-        let time_unknown = |message, fix| {
-            explained(finding(&code::AUDIT_TIME_UNKNOWN, message), "veritar cannot tell how recent the backup is.", fix)
-        };
-        let time = if self.stated_max_age.is_some() { newest.cautious_time() } else { newest.time };
-        let Some(time) = time else {
-            // An archive that could not be read already has an error, which also explains the missing time.
-            if newest.condition != Condition::Intact {
-                return None;
-            }
-            return self.refuse(time_unknown(format!("the time at which {name} was made is unknown"), DATE_IT));
-        };
-        if is_in_future(newest, self.options) {
-            let fix =
-                "Check the clocks of this machine and of the machine that made the backup. Then rename the archive.";
-            return self.refuse(time_unknown(format!("{name} is dated in the future"), fix));
-        }
-        if self.has_times_of_copy {
-            let message = format!("{name} may not be the newest backup, because the files have almost the same time");
-            self.add(time_unknown(message, DATE_IT));
-        }
-
-        let age = self.options.restore_time.duration_since(time.end);
-        let Some(max_age) = self.max_age().filter(|max_age| age > *max_age) else { return Some(Recent) };
-        let subject = if time.source == TimeSource::Member { format!("the newest member of {name}") } else { name };
-        let origin = if self.stated_max_age.is_some() { "--max-age" } else { "the schedule of the series" };
-        let (age, max_age) = (human_duration(age.as_secs()), human_duration(max_age.as_secs()));
-        let mut too_old =
-            finding(&code::AUDIT_TOO_OLD, format!("{subject} is {age} old, but {origin} allows {max_age}"));
-        too_old.fix = Some(format!("{} {}", code::AUDIT_TOO_OLD.fix, how_to_ignore(self.name)));
-        self.add(too_old).then_some(Recent)
-    }
-
     /// Reports a series whose archives were all deleted. Returns `None` if it was never repeated.
     fn report_vanished(&mut self) -> Option<()> {
         let last = self.backups.last().filter(|_| self.backups.len() > 1)?;
         let message = format!("all archives are gone; an earlier audit found {} as the newest", last.name());
-        let fix = format!("Find out who has deleted or moved the archives. {}", how_to_ignore(self.name));
+        let fix =
+            format!("Find out who has deleted or moved the archives. {}", how_to_ignore(self.name, self.group.table));
         self.findings.push(
             explained(finding(&code::AUDIT_MISSED, message), "Nothing is left to restore.", &fix)
                 .with_severity(Severity::Error),
@@ -421,7 +399,16 @@ impl<'a> Checks<'a> {
     /// Reports older archives that could not be read at all.
     fn report_unreadable(&mut self, newest: usize) {
         let older = self.backups.iter().take(newest).filter(|backup| !backup.is_deleted);
-        let unreadable = older.filter_map(|backup| Some((backup, self.record(backup)?.error.as_ref()?)));
+        let (cold, older): (Vec<_>, Vec<_>) =
+            older.partition(|backup| self.record(backup).is_some_and(|record| record.is_cold));
+        if let Some(last) = cold.last() {
+            let message =
+                format!("cold storage has {}, up to {}", counted(cold.len(), "unchecked archive"), last.name());
+            let fix = Some("To check such an archive, ask the store to restore it first.".to_owned());
+            self.add(Finding { fix, ..finding(&code::AUDIT_OLDER_UNCHECKED, message) });
+        }
+
+        let unreadable = older.into_iter().filter_map(|backup| Some((backup, self.record(backup)?.error.as_ref()?)));
         let unreadable: Vec<(&Backup, &String)> = unreadable.collect();
         if let Some((backup, error)) = unreadable.first() {
             let count = counted(unreadable.len(), "other archive");
@@ -474,14 +461,6 @@ impl<'a> Checks<'a> {
         }
     }
 
-    fn report_missed(&mut self) {
-        if let Some(message) = self.schedule.and_then(|schedule| schedule.describe_missed(self.options.restore_time)) {
-            let reuses_names = self.backups.iter().any(|backup| backup.is_replaced);
-            let doubt = if reuses_names { ", or it was overwritten before an audit had stored it" } else { "" };
-            self.add(finding(&code::AUDIT_MISSED, message + doubt));
-        }
-    }
-
     /// Checks the age and the file size of a backup whose format veritar cannot read.
     fn check_unread(&mut self, newest: &Backup) {
         if self.check_age(newest).is_some() {
@@ -524,7 +503,8 @@ impl<'a> Checks<'a> {
                 self.findings.push(repeated(warning, &name));
             }
         }
-        if record.rules.iter().all(|rules| rules.product == "any") {
+        let has_requirements = self.group.table.is_some_and(|table| !table.required.is_empty());
+        if !has_requirements && record.rules.iter().all(|rules| rules.product == "any") {
             let message = "completeness was not checked, because no rules match this backup".to_owned();
             self.add(finding(&code::AUDIT_COMPLETENESS_UNKNOWN, message));
         }

@@ -8,8 +8,8 @@ use clap::parser::ValueSource;
 use clap::{Arg, ArgMatches, Command, Parser};
 
 use super::{
-    ACCEPT_LOSS, CONFIGURED_RESULTS, Config, KEYS, LIMIT_ENV, RESULTS, SEVERITY_ENV, SHARED_ACCEPTANCE, ValueKind,
-    comma_separated_values, directories, variable,
+    ACCEPT_LOSS, CONFIGURED_RESULTS, Config, KEYS, LIMIT_ENV, RESULTS, SERIES_TABLE, SEVERITY_ENV, SHARED_ACCEPTANCE,
+    ValueKind, comma_separated_values, directories, variable,
 };
 use crate::cli::args::help::with_command_groups;
 use crate::cli::terminal::exit::CliError;
@@ -136,6 +136,7 @@ impl Config {
                 severities.chain(comma_separated_values(SEVERITY_ENV)).map(OsString::from).collect()
             }
             _ if is_typed(option.get_id().as_str()) => return None,
+            SERIES_TABLE => self.series().map(|(table, _)| table.to_line().into()).collect(),
             // Any other source of a passphrase also overrides a configured passphrase file.
             "passphrase-file"
                 if typed.ids().any(|id| id.as_str().starts_with("passphrase_") && is_typed(id.as_str())) =>
@@ -170,7 +171,7 @@ impl Config {
 fn setting_name(option: &Arg) -> Option<&str> {
     let name = option.get_long()?;
     // The variables of these options hold lists, which veritar splits itself, so clap does not know them.
-    if matches!(name, "limit" | "severity" | "rules-path") {
+    if matches!(name, "limit" | "severity" | "rules-path" | SERIES_TABLE) {
         return Some(name);
     }
     // An option without an environment variable, such as `list --hash`, only shares its name with the setting.

@@ -37,6 +37,9 @@ fn read(mut table: TableReader<'_>, directory: &Path, problems: &Problems) -> Co
     if let Some(limits) = table.table("limits") {
         file.limits = self::limits(limits.into_settings(), problems);
     }
+    for (name, series) in table.table("series").map(|all| all.into_tables("the series")).unwrap_or_default() {
+        file.series.push(super::series::read(name, series, directory, problems));
+    }
     table.finish();
     file
 }
@@ -93,7 +96,7 @@ impl ValueKind {
     }
 }
 
-fn severities(
+pub(super) fn severities(
     given: Vec<(Spanned<String>, Spanned<String>)>,
     problems: &Problems,
 ) -> Vec<(&'static code::Code, Severity)> {

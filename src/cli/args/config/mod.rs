@@ -11,6 +11,7 @@
 
 mod command_line;
 mod file;
+mod series;
 mod show;
 
 use std::collections::BTreeMap;
@@ -21,12 +22,14 @@ use std::path::{Path, PathBuf};
 
 use veritar_core::code::{self, Severity};
 use veritar_core::escaped_path;
+use veritar_history::SeriesTable;
 
 use super::{files, options};
 use crate::cli::terminal::exit::CliError;
 use crate::cli::terminal::output;
 
 pub(crate) use command_line::TypedArgs;
+pub(crate) use series::parse_series_table;
 pub(crate) use show::{check_environment, show};
 
 /// The name of every configuration file.
@@ -35,8 +38,7 @@ const FILE_NAME: &str = "veritar.toml";
 /// The maximum size of a configuration file.
 const MAX_BYTES: u64 = 1 << 20;
 
-/// A top-level key, outside the tables `[limits]` and `[severity]`. It sets the option of the same name in every
-/// command that has it.
+/// A key outside of any table. It sets the option of the same name in every command that has it.
 struct Key {
     name: &'static str,
     kind: ValueKind,
@@ -114,6 +116,9 @@ const RESULTS: &str = "results";
 /// The hidden flag which says that [`RESULTS`] does not come from the command line.
 const CONFIGURED_RESULTS: &str = "configured-results";
 
+/// The hidden option that receives the table of a series.
+pub(crate) const SERIES_TABLE: &str = "stated-table";
+
 /// The variable that sets severities, as a comma-separated list of `CODE=SEVERITY`.
 const SEVERITY_ENV: &str = "VERITAR_SEVERITY";
 /// The variable that sets limits, as a comma-separated list of `NAME=VALUE`.
@@ -127,6 +132,7 @@ struct ConfigFile {
     severity: Vec<(&'static code::Code, Severity)>,
     /// The name of each limit, and its unparsed value.
     limits: Vec<(String, String)>,
+    series: Vec<SeriesTable>,
 }
 
 /// The settings of all configuration files, from the highest precedence to the lowest.
@@ -162,6 +168,17 @@ impl Config {
                 "{FILE_NAME} in the current directory is ignored; use it with --config {FILE_NAME} if you trust it"
             ));
         }
+    }
+
+    /// Returns the table of each series, from the first file that has one with its name.
+    fn series(&self) -> impl Iterator<Item = (&SeriesTable, &ConfigFile)> {
+        let mut by_name = BTreeMap::new();
+        for file in &self.files {
+            for table in &file.series {
+                by_name.entry(&table.name).or_insert((table, file));
+            }
+        }
+        by_name.into_values()
     }
 
     fn values(&self, name: &str) -> Option<&[String]> {

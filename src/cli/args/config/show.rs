@@ -34,7 +34,8 @@ pub(crate) fn show(out: &mut dyn Write, config: &Config) -> std::io::Result<()> 
     }
     write_keys(out, config)?;
     write_severities(out, config)?;
-    write_limits(out, config)
+    write_limits(out, config)?;
+    config.series().try_for_each(|(table, file)| writeln!(out, "\n# {}\n{table}", file_origin(file)))
 }
 
 fn write_keys(out: &mut dyn Write, config: &Config) -> std::io::Result<()> {

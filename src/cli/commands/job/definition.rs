@@ -9,11 +9,13 @@ use std::path::{Path, PathBuf};
 
 use veritar_audit::JOB_FILES;
 use veritar_core::{Limits, escaped_path};
-use veritar_io::{ObjectUrl, file_version};
+use veritar_history::{Grouping, SeriesTable};
+use veritar_io::{ArchivePath, ObjectUrl, absolute_spellings, file_version};
 use veritar_rule::find_built_in;
 
 use super::{AuditArgument, AuditLine};
 use crate::cli::args::audit::audit_options;
+use crate::cli::args::config::SERIES_TABLE;
 use crate::cli::args::options;
 use crate::cli::terminal::exit::CliError;
 
@@ -64,7 +66,7 @@ pub(super) struct Definition {
     /// The directories that all containers share, and whether each must be writable.
     pub(super) directories: BTreeMap<String, bool>,
     pub(super) files: Vec<ContainerFile>,
-    /// Variables for object stores, with their values. None of them is secret.
+    /// Environment variables, with their values. None of them is secret.
     pub(super) variables: Vec<(&'static str, String)>,
 }
 
@@ -142,12 +144,13 @@ impl Handling {
             "sign_key" | "rehearsals" => Self::File(NeededBy::Merge),
             "format" | "max_rehearsal_age" | "no_steps" | "verbose" => Self::Merge,
             "accept_loss" | "all_series" | "group" | "ignore_series" | "not_cluster" => Self::Merge,
-            "incremental" | "full" => Self::Merge,
+            "incremental" | "full" | "series" => Self::Merge,
             "watch_item" => Self::Both,
             "passphrase_fd" | "passphrase_command" | "passphrase_credential" => {
                 Self::Refuse("use --passphrase-file, which stores the file as a secret in the cluster")
             }
             "rules_path" => Self::Refuse("leave VERITAR_RULES_PATH empty, and give the rule files with --rules"),
+            "print_config" => Self::Refuse("run `veritar audit --print-config` on one machine"),
             "report" => Self::Refuse("use --format, and redirect the output of the job"),
             "partition" | "in_job" | "merge" | "wait" => Self::Refuse("the job sets it"),
             _ => Self::Both,
@@ -185,7 +188,7 @@ impl Definition {
     pub(super) fn new(audit: &AuditLine, subdirectory: Option<&str>) -> Result<Self, CliError> {
         // Invalid options are reported now, rather than by each container.
         let verifying = options::verify_options(&audit.typed.checks, &audit.typed.reading, audit.typed.at.as_deref())?;
-        audit_options(&audit.typed, &verifying)?;
+        let grouping = audit_options(&audit.typed, &verifying)?.grouping;
         if audit.typed.results.is_none() {
             let message = "--results is missing; give a URL or a directory on a shared disk, where the \
                            containers store their results";
@@ -193,7 +196,8 @@ impl Definition {
         }
         let mut definition = Self { verify: vec!["audit".to_owned(), "--in-job".to_owned()], ..Self::default() };
         definition.merge = vec!["audit".to_owned(), "--merge".to_owned()];
-        for argument in &audit.words {
+        definition.add_tables(&grouping, &audit.typed.paths);
+        for argument in audit.words.iter().filter(|argument| argument.id != "series_tables") {
             definition.add(argument, subdirectory)?;
             if argument.id == "rules" && is_rule_file(argument) {
                 let path = argument.value.as_ref().map(Path::new).unwrap_or(Path::new(""));
@@ -204,6 +208,23 @@ impl Definition {
             definition.add_store()?;
         }
         Ok(definition)
+    }
+
+    /// Adds the tables of series. Containers have neither the symbolic links nor the time zone of this machine.
+    fn add_tables(&mut self, grouping: &Grouping, audited: &[ArchivePath]) {
+        for table in grouping.tables.iter() {
+            let directory =
+                table.directory.as_ref().map(|directory| as_mounted(directory, audited).unwrap_or(directory.clone()));
+            let argument = format!("--{SERIES_TABLE}={}", SeriesTable { directory, ..table.clone() }.to_line());
+            self.verify.push(argument.clone());
+            self.merge.push(argument);
+        }
+        if grouping.tables.iter().any(|table| table.days.is_some()) {
+            // POSIX counts the offset westwards.
+            let minutes = grouping.zone.to_offset(jiff::Timestamp::now()).seconds() / 60;
+            let sign = if minutes > 0 { '-' } else { '+' };
+            self.variables.push(("TZ", format!("LOCAL{sign}{}:{:02}", minutes.abs() / 60, minutes.abs() % 60)));
+        }
     }
 
     /// Adds the settings of object stores from the environment. Credentials must be in a file, which becomes a secret.
@@ -329,6 +350,15 @@ impl Definition {
 fn absolute(path: &Path) -> String {
     let absolute: PathBuf = std::path::absolute(path).unwrap_or_else(|_| path.to_owned());
     absolute.to_string_lossy().into_owned()
+}
+
+/// Returns the path that a `directory` has in the containers, if it lies within one of the `audited` paths.
+fn as_mounted(directory: &str, audited: &[ArchivePath]) -> Option<String> {
+    let real = absolute_spellings(directory).pop()?;
+    audited.iter().filter_map(ArchivePath::file).find_map(|mounted| {
+        let below = Path::new(&real).strip_prefix(mounted.canonicalize().ok()?).ok()?;
+        Some(absolute(&mounted.join(below)))
+    })
 }
 
 #[cfg(test)]

@@ -12,11 +12,12 @@ use std::time::Duration;
 use clap::{Args as ClapArgs, ValueHint};
 use jiff::Timestamp;
 use veritar_audit::{
-    AuditOptions, BackupCollection, NewestChain, history_error, include_failed_backups, is_alarming, read_rehearsals,
+    AuditOptions, BackupCollection, NewestChain, StatedChecks, history_error, include_failed_backups, is_alarming,
+    read_rehearsals,
 };
 use veritar_core::{code, escaped, escaped_path, human_duration};
 use veritar_history::document::Overall;
-use veritar_io::ArchivePath;
+use veritar_io::{ArchivePath, is_in_cold_storage};
 use veritar_rehearse::{
     Rehearsal, RehearsalOptions, RehearsalRun, VerifiedArchive, VerifiedBackup, WorkDir, rehearse_all,
 };
@@ -138,6 +139,7 @@ pub(crate) fn run(args: &RehearseArgs) -> Result<Exit, CliError> {
     let started = Timestamp::now();
     clean_up(&work_parent)?;
     let mut batch = batch_of(Vec::new(), verifying, secrets);
+    batch.stated = StatedChecks::new(collection.tables())?;
     // During the verification, a signal may end the program at once, because there is nothing to clean up yet.
     let chains = Chains::read(&collection, &mut batch, args.reading.effort.shows_progress());
     let signals = Signals::register()?;
@@ -148,7 +150,7 @@ pub(crate) fn run(args: &RehearseArgs) -> Result<Exit, CliError> {
         is_disposable: args.disposable_container,
         read: batch.options.read.clone(),
         checked_content: batch.options.judged_content.clone(),
-        repeated: repeated_options(&args.checks, &args.reading, &batch.options),
+        repeated: repeated_options(&args.checks, &args.reading, &batch.options, collection.tables()),
         dump_verification: accepting_unknown_products(&VerifyOptions::default()),
         max_duration: args.max_duration,
         stop: Arc::clone(&signals.stop),
@@ -211,7 +213,7 @@ fn collect_backups<'a>(args: &'a RehearseArgs, verifying: &VerifyOptions) -> Res
     let (directories, files): (Vec<_>, Vec<_>) = args.archives.iter().cloned().partition(ArchivePath::is_directory);
     let mut found = FoundArchives::default().at(&directories);
     include_failed_backups(&mut found, &auditing.grouping);
-    if let Some((path, error)) = found.errors.first() {
+    if let Some((path, error)) = found.errors.iter().find(|(_, error)| !is_in_cold_storage(error)) {
         return Err(CliError::InputOutput(format!("failed to read {path}: {error}")));
     }
     if !directories.is_empty() {
@@ -255,7 +257,7 @@ fn verified_archive<'a>(path: &'a ArchivePath, verified: &'a Verified) -> Result
         Ok(outcomes) if path.is_directory() && !(outcomes.iter().all(is_postgres_dump) && path.file().is_some()) => {
             let message = match outcomes.iter().all(is_postgres_dump) {
                 true => "a dump in the directory format can only be restored from a disk; download it first",
-                false => "this is the data directory of a program; rehearse a backup of it instead",
+                false => "only its own program can restore or use this directory; test it with that program",
             };
             let mut rehearsal = Rehearsal::new(&name, "folder");
             rehearsal.add(&code::REHEARSE_UNSUPPORTED, message);

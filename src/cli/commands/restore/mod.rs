@@ -26,15 +26,16 @@ use veritar_audit::{
 use veritar_core::code::{self, Severity};
 use veritar_core::{escaped, escaped_message, escaped_path, shell_quoted};
 use veritar_history::document::ArchiveRecord;
-use veritar_io::ArchivePath;
+use veritar_history::{SeriesTable, SeriesTables};
+use veritar_io::{ArchivePath, is_in_cold_storage};
 use veritar_report::TextWriter;
 use veritar_verify::FoundArchives;
 
 use crate::cli::args::archive_path::path_parser;
 use crate::cli::args::audit::{PartName, repeated_options};
 use crate::cli::args::secrets::{restore_options, typed_secret_options};
-use crate::cli::args::time_range;
 use crate::cli::args::{CheckArgs, ReadArgs, options};
+use crate::cli::args::{TableArgs, time_range};
 use crate::cli::read::audit_run::{self, AuditAttempt, AuditRun};
 use crate::cli::read::search;
 use crate::cli::terminal::exit::{CliError, Exit};
@@ -87,6 +88,9 @@ pub(crate) struct RestoreArgs {
     yes: bool,
     #[command(flatten)]
     target: TargetArgs,
+
+    #[command(flatten)]
+    tables: TableArgs,
     #[command(flatten)]
     pub(crate) checks: CheckArgs,
     #[command(flatten)]
@@ -277,6 +281,8 @@ fn audit_archives(args: &RestoreArgs) -> Result<(Audit, Vec<ArchiveRecord>), Cli
     audit_options.grouping.zone = time_range::local_zone();
     // Backups stop when their cluster is lost, so their age is no reason to refuse a restore.
     audit_options.max_age = Some(SignedDuration::MAX);
+    let tables = args.tables.series_tables.iter().map(|table| SeriesTable { max_age: None, ..table.clone() });
+    audit_options.grouping.tables = Arc::new(SeriesTables::new(tables));
     if verifying.severities.get(&code::RULE_TOO_OLD).is_none() {
         verifying
             .severities
@@ -284,7 +290,8 @@ fn audit_archives(args: &RestoreArgs) -> Result<(Audit, Vec<ArchiveRecord>), Cli
             .map_err(|error| CliError::Usage(error.to_string()))?;
     }
     audit_options.severities = verifying.severities.clone();
-    audit_options.series.repeated = repeated_options(&args.checks, &args.reading, &verifying);
+    audit_options.series.repeated =
+        repeated_options(&args.checks, &args.reading, &verifying, &audit_options.grouping.tables);
     audit_options.parts = args.parts.iter().copied().map(PartKind::from).collect();
     audit_options.clusters = args.cluster.iter().cloned().collect();
 
@@ -295,12 +302,13 @@ fn audit_archives(args: &RestoreArgs) -> Result<(Audit, Vec<ArchiveRecord>), Cli
     };
     let paths: Vec<ArchivePath> = args.paths.iter().map(absolute).collect();
     let found = FoundArchives::default().at(&paths);
-    if let Some((path, error)) = found.errors.first() {
+    if let Some((path, error)) = found.errors.iter().find(|(_, error)| !is_in_cold_storage(error)) {
         return Err(audit_run::unreadable(path, error));
     }
     search::warn_if_empty(&found);
 
-    let run = Arc::new(AuditRun::new(&args.reading, false, verifying, Arc::default(), None)?);
+    let run =
+        Arc::new(AuditRun::new(&args.reading, false, verifying, Arc::default(), &audit_options.grouping.tables, None)?);
     let mut collection = BackupCollection::new(&paths, found, audit_options);
     let archives = collection.found().paths.clone();
     run.verify(&archives, &args.reading.effort, None, |position, attempt| {

@@ -111,6 +111,9 @@ fn refused(kind: io::ErrorKind, cause: &str) -> io::Error {
         };
         return io::Error::new(kind, message);
     };
+    if ["InvalidObjectState", "BlobArchived", "BlobBeingRehydrated"].contains(&code) {
+        return io::Error::new(kind, super::InColdStorage);
+    }
     let store_message = element(cause, "Message").and_then(|text| text.lines().next()).unwrap_or_default();
     let store_message: String = store_message.trim_end_matches('.').chars().take(MAX_REASON_CHARS).collect();
     let advice = ADVICE.iter().find(|(codes, _)| codes.contains(&code)).map(|(_, advice)| format!("; {advice}"));

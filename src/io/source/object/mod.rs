@@ -118,6 +118,16 @@ fn split_scheme(text: &str) -> Option<(&str, &str)> {
     (!scheme.is_empty() && scheme.bytes().all(is_scheme)).then_some((scheme, rest))
 }
 
+/// The answer of a store whose object must be restored from an archive tier, such as Glacier, before it can be read.
+#[derive(Debug, thiserror::Error)]
+#[error("it is in cold storage; ask the store to restore it first, as with `aws s3api restore-object`")]
+struct InColdStorage;
+
+/// Whether a read has failed because the object is in cold storage.
+pub fn is_in_cold_storage(error: &std::io::Error) -> bool {
+    error.get_ref().is_some_and(|inner| inner.is::<InColdStorage>())
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;

@@ -19,6 +19,7 @@ use veritar_verify::{Archive, Outcome, Verdict};
 const DECLINING: &[(&str, &str)] = &[
     ("barman", "main/base/20261223T025040/backup.info"),
     ("barman", "meta/20261223T025040-backup.info"),
+    ("duplicati", "duplicati-20261223T025040Z.dlist.zip.aes"),
     ("pgbackrest", "archive/main/archive.info"),
     ("pgbackrest", "var/lib/pgbackrest/backup/main/backup.info"),
 ];
@@ -909,6 +910,7 @@ fn damage_snapshot(members: &mut [Member]) {
 /// ucp-2.0, the files beside a Raft log may be missing or hold anything, a table has one name, only `pg_dump` writes
 /// the version of the server, and a folder has one certificate and one path.
 const UNBREAKABLE: &[(&[&str], &str)] = &[
+    (&["duplicati"], "volumes"),
     (SWARM, "file-name"),
     (SWARM, "cluster"),
     (SWARM, "node"),

@@ -1,0 +1,60 @@
+//! Checks the age of the newest backup, and reports missed runs.
+
+use veritar_core::{code, human_duration};
+use veritar_history::{AgeOrigin, SeriesTable, TimeSource};
+
+use super::{Backup, Checks, Condition, Recent, explained, finding, how_to_ignore, is_in_future};
+
+impl Checks<'_> {
+    pub(super) fn check_age(&mut self, newest: &Backup) -> Option<Recent> {
+        const DATE_IT: &str = "Put the date into the file names, as in `shop-2026-12-21.tar.gz`.";
+        let name = newest.name();
+        let time_unknown = |message, fix| {
+            explained(finding(&code::AUDIT_TIME_UNKNOWN, message), "veritar cannot tell how recent the backup is.", fix)
+        };
+        let is_stated = self.age_limit.is_some_and(|limit| limit.origin != AgeOrigin::Schedule);
+        let time = if is_stated { newest.cautious_time() } else { newest.time };
+        let Some(time) = time else {
+            // An archive that could not be read already has an error, which also explains the missing time.
+            if newest.condition != Condition::Intact {
+                return None;
+            }
+            return self.refuse(time_unknown(format!("the time at which {name} was made is unknown"), DATE_IT));
+        };
+        if is_in_future(newest, self.options) {
+            let fix =
+                "Check the clocks of this machine and of the machine that made the backup. Then rename the archive.";
+            return self.refuse(time_unknown(format!("{name} is dated in the future"), fix));
+        }
+        if self.group.has_times_of_copy {
+            let message = format!("{name} may not be the newest backup, because the files have almost the same time");
+            self.add(time_unknown(message, DATE_IT));
+        }
+
+        let (now, zone) = (self.options.restore_time, &self.options.grouping.zone);
+        let Some(limit) = self.age_limit.filter(|limit| limit.is_exceeded(time.end, now, zone)) else {
+            return Some(Recent);
+        };
+        let subject = if time.source == TimeSource::Member { format!("the newest member of {name}") } else { name };
+        let origin = match limit.origin {
+            AgeOrigin::Table => "the table of the series",
+            AgeOrigin::CommandLine => "--max-age",
+            AgeOrigin::Schedule => "the schedule of the series",
+        };
+        let age = human_duration(now.duration_since(time.end).as_secs());
+        let mut too_old = finding(&code::AUDIT_TOO_OLD, format!("{subject} is {age} old, but {origin} allows {limit}"));
+        too_old.fix = Some(format!("{} {}", code::AUDIT_TOO_OLD.fix, how_to_ignore(self.name, self.group.table)));
+        self.add(too_old).then_some(Recent)
+    }
+
+    pub(super) fn report_missed(&mut self) {
+        if self.group.table.is_some_and(SeriesTable::states_schedule) && !self.group.follows_own_schedule {
+            return;
+        }
+        if let Some(message) = self.schedule.and_then(|schedule| schedule.describe_missed(self.options.restore_time)) {
+            let reuses_names = self.backups.iter().any(|backup| backup.is_replaced);
+            let doubt = if reuses_names { ", or it was overwritten before an audit had stored it" } else { "" };
+            self.add(finding(&code::AUDIT_MISSED, message + doubt));
+        }
+    }
+}

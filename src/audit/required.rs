@@ -1,0 +1,32 @@
+//! Checks that a backup restores the files that the table of its series requires.
+
+use veritar_core::{Finding, Location, code, counted, escaped_short};
+use veritar_history::{Facts, RequiredFiles, SeriesTable};
+
+/// `chain` has the facts about the backup `name` and about the archives that it builds on, oldest first.
+pub(crate) fn check_required(table: &SeriesTable, name: &str, chain: &[Facts]) -> Vec<Finding> {
+    let mut findings = Vec::new();
+    for pattern in &table.required {
+        match RequiredFiles::is_restored_by(chain, pattern) {
+            Some(true) => {}
+            Some(false) => findings.push(missing(pattern, name, chain.len() - 1)),
+            None => {
+                let message = format!("the required files were not looked for in {name}");
+                return vec![Finding::new(&code::AUDIT_REQUIRED_UNKNOWN, Location::whole(), message)];
+            }
+        }
+    }
+    findings
+}
+
+fn missing(pattern: &str, name: &str, earlier_archives: usize) -> Finding {
+    let subject = match earlier_archives {
+        0 => name.to_owned(),
+        count => format!("the chain of {name} and {}", counted(count, "earlier archive")),
+    };
+    let message = format!("{} is required, but is missing or empty in {subject}", escaped_short(pattern.as_bytes()));
+    let fix = "Check what the backup job packs. `veritar find NAME DIRECTORY` shows which archives have the file. A pattern \
+               with a slash starts at the top of the archive, unless it begins with `**/`. It does not match inside inner \
+               archives.";
+    Finding { fix: Some(fix.to_owned()), ..Finding::new(&code::RULE_MISSING, Location::whole(), message) }
+}

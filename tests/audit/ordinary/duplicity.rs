@@ -1,0 +1,57 @@
+//! Audits of the directories that duplicity and Duplicati write.
+
+use support::programs;
+use support::shell::Shell;
+
+use super::json_of;
+
+/// Backs up `site` as if that had happened `hours` ago.
+fn back_up(hours: u32) -> String {
+    format!(
+        "duplicity --no-encryption --archive-dir cache --file-prefix web_ --current-time $(date -d '{hours} hours ago' +%s) site file://b"
+    )
+}
+
+#[test]
+fn duplicity_is_audited_by_the_files_that_it_restores() {
+    if !programs(&["duplicity"]) {
+        return;
+    }
+    let shell = Shell::new(&format!(
+        "mkdir -p site/{{pages,scans}}; seq 90000 > site/pages/index; seq 99 | tee site/scans/{{1,2,3}}; {}",
+        back_up(50)
+    ));
+    shell.write("c.toml", b"[series.site]\nfiles = 'b'\nrequire = 'scans/1'");
+    assert_eq!(shell.ok("veritar audit b --results r -q --max-age 51h; veritar audit b -q --config c.toml"), "");
+    assert_eq!(shell.run("veritar audit b --max-age 49h").0, 1, "the times of the files do not count");
+
+    shell.ok(&format!("rm -r site/scans; {}; veritar verify b", back_up(26)));
+    assert_eq!(shell.run("veritar audit b --config c.toml").0, 1);
+    let (exit, report) = json_of(&shell, "veritar audit b --results r");
+    let series = &report["series"][0];
+    assert_eq!((exit, series["lost_items"][0]["name"].as_str()), (0, Some("scans")), "{series}");
+    shell
+        .ok(&format!("{} --archive-dir new; diff -r site restored-b", series["steps"][0]["command"].as_str().unwrap()));
+
+    shell.fails("veritar audit b --at $(date -d '20 days' +%F) >&2", 1, &["audit/too-old"]);
+
+    // The second run finds no changes.
+    shell.ok(&format!("rm -r site/pages; {}; {}", back_up(2), back_up(1)));
+    let (exit, report) = json_of(&shell, "veritar audit b");
+    assert_eq!(exit, 1);
+    let rescue = report["series"][0]["loss"].as_str().unwrap().split('`').nth(1).unwrap();
+    shell.ok(&format!("{rescue} --archive-dir new; diff -r restored-b DIRECTORY"));
+}
+
+#[test]
+fn the_volumes_of_duplicati_are_one_declined_backup() {
+    if !programs(&["zip"]) {
+        return;
+    }
+    let shell = Shell::new(
+        "mkdir b; seq 99 > block; for name in 20261221T030000Z.dlist b1f.dblock b2e.dblock i3d.dindex; do zip -q b/duplicati-$name.zip block; done",
+    );
+    let (exit, report) = json_of(&shell, "veritar audit b");
+    assert_eq!((exit, super::names(&report)), (3, vec!["b"]));
+    assert!(report.to_string().contains("rules/declined"));
+}
