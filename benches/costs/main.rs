@@ -201,7 +201,8 @@ impl Costs {
             Wrapper::Zstd => "zst",
             Wrapper::Xz => "xz",
             Wrapper::Age => "age",
-            Wrapper::Zip => "zip",
+            Wrapper::Zip | Wrapper::ZipPassword => "zip",
+            Wrapper::OpenSsl => "enc",
             Wrapper::Gpg(_) => "gpg",
         };
         let outside = format!("{inside}.{suffix}");

@@ -10,6 +10,7 @@ use std::process::{Command, Stdio};
 use flate2::Compression;
 use flate2::write::GzEncoder;
 
+pub(crate) const PASSPHRASE: &str = "a passphrase that keeps nothing";
 /// The passphrase file, in the folder of the archives.
 pub(crate) const PASSPHRASE_FILE: &str = "passphrase";
 /// The file with the age identity, in the folder of the archives.
@@ -42,6 +43,10 @@ pub(crate) enum Wrapper {
     Age,
     /// A zip file with the members of the tar.
     Zip,
+    /// The same with the old cipher of zip.
+    ZipPassword,
+    /// AES-256 in CBC mode, with PBKDF2.
+    OpenSsl,
 }
 
 /// Options for gpg.
@@ -64,7 +69,8 @@ impl Wrapper {
             Self::Xz => Some("xz"),
             Self::Gpg(_) => Some("gpg"),
             Self::Age => Some("age"),
-            Self::Zip => Some("bsdtar"),
+            Self::Zip | Self::ZipPassword => Some("bsdtar"),
+            Self::OpenSsl => Some("openssl"),
         }
     }
 
@@ -84,6 +90,11 @@ impl Wrapper {
             Self::Xz => program("xz", &["-T2", "-2", "-c"]),
             Self::Age => program("age", &["--encrypt", "--identity", IDENTITY_FILE]),
             Self::Zip => program("bsdtar", &["-cf", "-", "--format=zip", "@-"]),
+            Self::ZipPassword => program(
+                "bsdtar",
+                &["-cf", "-", "--format=zip", "--options=encryption", "--passphrase", PASSPHRASE, "@-"],
+            ),
+            Self::OpenSsl => program("openssl", OPENSSL_ENC),
             Self::Gpg(gpg) => {
                 let mut command = program("gpg", UNATTENDED);
                 command.arg(format!("--s2k-count={}", gpg.octets));
@@ -113,6 +124,8 @@ impl Wrapper {
     }
 }
 
+pub(crate) const OPENSSL_ENC: &[&str] = &["enc", "-aes-256-cbc", "-pbkdf2", "-kfile", PASSPHRASE_FILE];
+
 /// Options that prevent prompts of gpg.
 pub(crate) const UNATTENDED: &[&str] =
     &["--batch", "--quiet", "--no-tty", "--pinentry-mode", "loopback", "--passphrase-file", PASSPHRASE_FILE];
@@ -131,7 +144,7 @@ pub(crate) fn is_installed(name: &str) -> bool {
 /// Creates the folder, with the files of the secrets, the home directory of gpg, and the rule set.
 pub(crate) fn prepare(folder: &Path) -> Result<(), Box<dyn Error>> {
     std::fs::create_dir_all(folder.join(GPG_HOME))?;
-    std::fs::write(folder.join(PASSPHRASE_FILE), "a passphrase that keeps nothing\n")?;
+    std::fs::write(folder.join(PASSPHRASE_FILE), format!("{PASSPHRASE}\n"))?;
     std::fs::write(folder.join(IDENTITY_FILE), include_bytes!("../../tests/data/parts/age/identity"))?;
     std::fs::write(folder.join(BY_PATH), BY_PATH_TEXT)?;
     #[cfg(unix)]

@@ -4,7 +4,7 @@ use crate::dumps::Dump;
 use crate::run::Job;
 use crate::store::{Input, Store};
 use crate::trees::Tree;
-use crate::wrap::{BY_PATH, IDENTITY_FILE, PASSPHRASE_FILE, UNATTENDED};
+use crate::wrap::{BY_PATH, IDENTITY_FILE, OPENSSL_ENC, PASSPHRASE, PASSPHRASE_FILE, UNATTENDED};
 
 /// A row of the table.
 #[derive(Debug)]
@@ -72,11 +72,16 @@ pub(crate) const ROWS: &[Row] = &[
     row("quiet-gz", Input::Gzip, Work::UsualCheck("--quiet")),
     row("quiet-zst", Input::Zstd, Work::UsualCheck("--quiet")),
     row("quiet-gpg", Input::Gpg, Work::UsualCheck("--quiet")),
+    row("quiet-gpg-plain", Input::PartialLengths, Work::UsualCheck("--quiet")),
+    row("quiet-ucp", Input::Ucp, Work::UsualCheck("--quiet")),
+    row("quiet-system", Input::Files(Tree::System), Work::UsualCheck("--quiet")),
+    row("quiet-enc", Input::OpenSsl, Work::UsualCheck("--quiet")),
     row("full-plain", Input::Large, Work::UsualCheck("--format=json")),
     row("full-many", Input::Many, Work::UsualCheck("--format=json")),
     row("full-gz", Input::Gzip, Work::UsualCheck("--format=json")),
     row("full-zst", Input::Zstd, Work::UsualCheck("--format=json")),
     row("full-gpg", Input::Gpg, Work::UsualCheck("--format=json")),
+    row("full-enc", Input::OpenSsl, Work::UsualCheck("--format=json")),
     row("backup-files", Input::SystemTree, Work::BackUpFiles),
     row("json", Input::Files(Tree::Json), Work::Defaults),
     row("json-no-rules", Input::Files(Tree::Json), Work::NoRules),
@@ -104,6 +109,7 @@ pub(crate) const ROWS: &[Row] = &[
     row("pgp-go", Input::GoLengths, Work::Members),
     row("age", Input::Age, Work::Members),
     row("zip", Input::Zip, Work::TestZip),
+    row("zip-password", Input::ZipPassword, Work::TestZip),
     row("ucp", Input::Ucp, Work::Judge),
     row("backup", Input::Storage, Work::BackUp(Sealed::No)),
     row("backup-cache", Input::Storage, Work::BackUp(Sealed::NoAndInCache)),
@@ -161,6 +167,7 @@ impl Row {
             Work::Names => vec![vec!["tar", "-tf", file], vec!["bsdtar", "-tf", file]],
             Work::Members | Work::MembersAndFile | Work::Defaults | Work::NoRules => vec![mtree(&from)],
             Work::CheckFile => vec![vec!["openssl", "sha256", "-r", file]],
+            Work::TestZip if self.input == Input::ZipPassword => vec![vec!["unzip", "-t", "-P", PASSPHRASE, file]],
             Work::TestZip => vec![vec!["unzip", "-t", file]],
             Work::Judge => vec![vec!["tar", "-t"]],
             Work::Extract => {
@@ -193,7 +200,8 @@ fn usual_checks(store: &Store, input: Input) -> Vec<Job<'_>> {
     match input {
         Input::Gzip => vec![Job::new(store).pipe(&["tar", "-tzf", file]), listed(&["igzip", "-dc", file])],
         Input::Zstd => vec![listed(&["zstd", "-dc", file])],
-        Input::Gpg => vec![listed(&decrypt(input))],
+        Input::OpenSsl => vec![Job::new(store).pipe(&decrypt(input)).pipe(&["tar", "-tz"])],
+        _ if input.is_encrypted() => vec![listed(&decrypt(input))],
         _ => vec![listed(&["cat", file])],
     }
 }
@@ -204,7 +212,7 @@ pub(crate) fn veritar<'a>(store: &'a Store, work: &[&str], input: Input) -> Job<
     line.extend(work);
     if input == Input::Age {
         line.extend(["--secret-key", IDENTITY_FILE]);
-    } else if input.is_encrypted() {
+    } else if input.is_encrypted() || input == Input::ZipPassword {
         line.extend(["--passphrase-file", PASSPHRASE_FILE]);
     }
     line.push(input.file());
@@ -239,6 +247,7 @@ fn pack(store: &Store, sealed: Sealed) -> Job<'_> {
 fn decrypt(input: Input) -> Vec<&'static str> {
     match input {
         Input::Age => vec!["age", "--decrypt", "--identity", IDENTITY_FILE, input.file()],
+        Input::OpenSsl => [&["openssl"], OPENSSL_ENC, &["-d", "-in", input.file()]].concat(),
         _ => [&["gpg"], UNATTENDED, &["--decrypt", input.file()]].concat(),
     }
 }

@@ -79,6 +79,10 @@ pub(crate) enum Input {
     Age,
     /// The members of `large.tar` in a zip file, deflated by bsdtar.
     Zip,
+    /// The same with a password.
+    ZipPassword,
+    /// `large.tar.gz`, encrypted by `openssl enc`.
+    OpenSsl,
     /// A UCP backup, encrypted by gpg with its default options.
     Ucp,
     /// A folder with registry storage; the blobs are the members of `large.tar`.
@@ -105,6 +109,8 @@ impl Input {
             Self::GoLengths => "large-go.tar.gpg",
             Self::Age => "large.tar.age",
             Self::Zip => "large.zip",
+            Self::ZipPassword => "large-password.zip",
+            Self::OpenSsl => "large.tar.gz.enc",
             Self::Ucp => "ucp.tar.gpg",
             Self::Storage => "storage",
             Self::SystemTree => "system",
@@ -133,6 +139,8 @@ impl Input {
             Self::Xz => Some(Wrapper::Xz),
             Self::Age => Some(Wrapper::Age),
             Self::Zip => Some(Wrapper::Zip),
+            Self::ZipPassword => Some(Wrapper::ZipPassword),
+            Self::OpenSsl => Some(Wrapper::OpenSsl),
             Self::Gpg | Self::Ucp => gpg(true, false),
             Self::OneLength => gpg(false, false),
             Self::PartialLengths => gpg(false, true),
@@ -145,7 +153,7 @@ impl Input {
     }
 
     pub(crate) fn is_encrypted(self) -> bool {
-        matches!(self.program(), Some("gpg" | "age"))
+        matches!(self.program(), Some("gpg" | "age" | "openssl"))
     }
 
     /// The program required to generate or to pack the input.
@@ -203,6 +211,7 @@ impl Store {
         match input {
             Input::Large | Input::Many | Input::Storage | Input::Files(_) | Input::Sql(_) => {}
             Input::SystemTree => self.make(Input::Files(Tree::System))?,
+            Input::OpenSsl => self.make(Input::Gzip)?,
             Input::GoLengths => self.make(Input::OneLength)?,
             Input::Ucp => {
                 let backup = ucp::backup(&self.folder, self.scale.database_bytes)?;
@@ -215,6 +224,7 @@ impl Store {
         let to = self.folder.join(&part);
         match (input, input.wrapper(self.scale.octets)) {
             (Input::Ucp, Some(wrapper)) => wrapper.wrap(&self.folder, ucp::PLAIN, &part)?,
+            (Input::OpenSsl, Some(wrapper)) => wrapper.wrap(&self.folder, Input::Gzip.file(), &part)?,
             (_, Some(wrapper)) => wrapper.wrap(&self.folder, Input::Large.file(), &part)?,
             (Input::GoLengths, _) => framing::reframe(&self.folder.join(Input::OneLength.file()), &to)?,
             (Input::SystemTree, _) => {

@@ -16,6 +16,7 @@ mod openpgp;
 mod openpgp_messages;
 mod openpgp_salvage;
 mod par2;
+mod openssl;
 mod pieces;
 mod pki;
 mod probe_catalog;
@@ -49,6 +50,7 @@ pub const TARGETS: &[Target] = &[
     Target::new("openpgp", openpgp::openpgp, openpgp::seeds),
     Target::new("armor", openpgp::armor, openpgp::armor_seeds),
     Target::new("openpgp_salvage", openpgp_salvage::openpgp_salvage, openpgp_salvage::seeds),
+    Target::new("openssl", openssl::openssl, openssl::seeds),
     Target::new("age", age::age, age::seeds),
     Target::new("verify_archive", verify::verify_archive, verify::seeds),
     Target::new("salvage", salvage::salvage, seeds::whole_corpus),

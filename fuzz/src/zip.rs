@@ -1,8 +1,8 @@
 //! zip archives.
 
 use bytes::Bytes;
-use veritar_archive::{WalkOptions, WalkSummary, open_zipped_snapshot, walk_zip};
-use veritar_core::{Depth, Limits};
+use veritar_archive::{WalkOptions, WalkSummary, ZipPasswords, open_zipped_snapshot, walk_zip};
+use veritar_core::{Depth, Limits, Secret};
 use veritar_envelope::{Layer, LayerStack};
 use veritar_io::Source;
 
@@ -11,6 +11,9 @@ use crate::gzip::drain;
 use crate::limits;
 use crate::pieces::{pieces, threads_for, whole};
 use crate::seeds::{self, Seeds};
+
+/// The password of the encrypted seeds.
+const PASSWORD: &str = "example";
 
 /// Reads the input as a file and as a stream. Threads must not change the result for a file, and the size of the pieces
 /// must not change whether a stream is complete. Every byte must be counted, also when salvaging and at a limit.
@@ -61,7 +64,8 @@ fn check_snapshot(bytes: &Bytes, limits: &Limits) {
 /// Walks `source`, which has the bytes of `archive`.
 fn walk(source: Box<dyn Source>, archive: &[u8], options: WalkOptions<'_>, threads: usize) -> (WalkSummary, Recorder) {
     let (mut layer, mut recorder): (Box<dyn Layer>, _) = (Box::new(source), Recorder::default());
-    let summary = walk_zip(&mut layer, options, threads, &mut recorder).expect("memory can be read");
+    let mut passwords = ZipPasswords::new(["other", PASSWORD].map(|text| Secret::new(text.into())).into());
+    let summary = walk_zip(&mut layer, options, threads, &mut passwords, &mut recorder).expect("memory can be read");
     assert!(!recorder.is_open, "the last entry has no end");
     assert_eq!(summary.counts.total_bytes(), archive.len() as u64, "bytes are not accounted for");
     (summary, recorder)

@@ -83,8 +83,9 @@ pub use unpack::{
 };
 pub use walk::{
     COMPRESSED_SEGMENT, MemberAction, Segment, Sink, SkipAllSink, Volume, VolumeLog, WalkOptions, WalkSummary,
-    WorkerPool, detect_non_tar, has_zip_directory, is_cpio, is_tar, join_volumes, no_members_finding,
-    open_zipped_snapshot, walk_cpio, walk_file, walk_open_ended_tar, walk_salvaged_tar, walk_tar, walk_zip,
+    WorkerPool, ZipEncryption, ZipPasswords, detect_non_tar, has_encrypted_member, has_zip_directory, is_cpio, is_tar,
+    join_volumes, no_members_finding, open_zipped_snapshot, walk_cpio, walk_file, walk_open_ended_tar,
+    walk_salvaged_tar, walk_tar, walk_zip,
 };
 
 // Only the tests, benchmarks and fuzz targets use these.

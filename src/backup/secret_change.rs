@@ -13,9 +13,12 @@ use std::hash::BuildHasher as _;
 use std::io;
 
 use jiff::Timestamp;
-use veritar_core::{KnownSecrets, Secret};
+use veritar_archive::{MemberAction, Sink};
+use veritar_core::{
+    Entry, ExpectedEncryption, Finding, KnownSecrets, Secret, SecretKind, SecretProvider, UsedSecret, code,
+};
 use veritar_history::document::{Receipt, SecretId};
-use veritar_verify::{Archive, Error, ReadOptions, read_members};
+use veritar_verify::{Archive, ArchiveReader, ReadOptions};
 
 use crate::encrypt::{EncryptError, Encryption};
 use crate::series::digest;
@@ -130,6 +133,8 @@ fn is_encrypted_alike(first: &Receipt, second: &Receipt) -> bool {
 /// The secrets that are needed to restore a backup.
 pub(crate) struct BackupSecrets {
     passphrases: Vec<Secret>,
+    /// The passphrases with which the producer has run `openssl enc` or zip. Only its output shows them.
+    pub(crate) inner_passphrases: Vec<Secret>,
     /// The digests of the keys of `--recipient`.
     pub(crate) recipients: Vec<String>,
     /// The digest of the unlock key of a Docker swarm. That key decrypts the data inside the archive.
@@ -145,6 +150,7 @@ impl BackupSecrets {
         };
         Ok(Self {
             passphrases: encryption.map(|encryption| encryption.passphrases.clone()).unwrap_or_default(),
+            inner_passphrases: Vec::new(),
             recipients: fingerprints.iter().map(|key| digest("recipient", &[key.as_bytes()])).collect(),
             unlock_key: unlock_key.map(|key| digest("unlock key", &[key.reveal()])),
         })
@@ -175,14 +181,64 @@ impl BackupSecrets {
         Some(if shares_recipient { Opening::Opens } else { Opening::NeedsOtherSecret })
     }
 
-    /// Tries the passphrases on an archive. It reads no further than the first member.
+    /// Tries the passphrases on an archive. Only an encrypted zip archive is read beyond its first member.
     pub(crate) fn try_on(&self, archive: Archive, options: &ReadOptions) -> Opening {
-        let mut secrets = KnownSecrets { passphrases: self.passphrases.clone(), ..KnownSecrets::default() };
-        // The callback aborts the read at the first member. `Error::Receiver` thus means that a member was decrypted.
-        match read_members(archive, options, &mut secrets, |_| Err(io::ErrorKind::Interrupted.into())) {
-            Ok(()) | Err(Error::Receiver(_)) => Opening::Opens,
-            Err(Error::Damaged(_)) => Opening::Failed,
-            Err(_) => Opening::Unreadable,
+        let passphrases = [&self.passphrases[..], &self.inner_passphrases].concat();
+        let mut secrets = KnownSecrets { passphrases, ..KnownSecrets::default() };
+        let Ok(reader) = ArchiveReader::open(archive, options, &mut secrets) else { return Opening::Unreadable };
+        let sink = FirstMember { is_zip: reader.has_encrypted_zip() };
+        let Ok(read) = reader.walk(sink) else { return Opening::Unreadable };
+
+        let outcome = read.settle().outcome;
+        let is_locked = |finding: &Finding| [&code::MANGLED_OPENSSL, &code::ZIP_UNSUPPORTED].contains(&finding.code);
+        if outcome.is_stopped() || outcome.is_complete() {
+            Opening::Opens
+        } else if self.inner_passphrases.is_empty() && outcome.all_findings().any(is_locked) {
+            Opening::Unreadable
+        } else {
+            Opening::Failed
+        }
+    }
+}
+
+/// Stops the walk at the first member, unless the archive is an encrypted zip.
+struct FirstMember {
+    /// A zip archive shows its entries without a password, and may begin with members that need none.
+    is_zip: bool,
+}
+
+impl Sink for FirstMember {
+    fn entry(&mut self, _: &Entry<'_>) -> MemberAction {
+        if self.is_zip { MemberAction::Skip } else { MemberAction::Stop }
+    }
+}
+
+/// Wraps a provider, and collects the passphrases that have opened a layer or a zip archive.
+pub(crate) struct WatchedSecrets<'a> {
+    pub(crate) provider: &'a mut dyn SecretProvider,
+    pub(crate) used: Vec<Secret>,
+}
+
+impl SecretProvider for WatchedSecrets<'_> {
+    fn passphrases(&mut self) -> io::Result<Vec<Secret>> {
+        self.provider.passphrases()
+    }
+
+    fn secret_keys(&mut self) -> io::Result<Vec<Secret>> {
+        self.provider.secret_keys()
+    }
+
+    fn unlock_keys(&mut self) -> io::Result<Vec<Secret>> {
+        self.provider.unlock_keys()
+    }
+
+    fn expected_encryption(&self) -> ExpectedEncryption {
+        self.provider.expected_encryption()
+    }
+
+    fn note_used(&mut self, used: UsedSecret) {
+        if used.kind == SecretKind::Passphrase {
+            self.used.push(used.secret);
         }
     }
 }

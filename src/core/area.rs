@@ -35,6 +35,7 @@ pub enum Area {
     Mangled,
     Nested,
     OpenPgp,
+    OpenSsl,
     Postgres,
     Probe,
     Raft,
@@ -98,6 +99,7 @@ impl Area {
             b"mangled" => Mangled,
             b"nested" => Nested,
             b"openpgp" => OpenPgp,
+            b"openssl" => OpenSsl,
             b"postgres" => Postgres,
             b"probe" => Probe,
             b"raft" => Raft,
@@ -124,8 +126,8 @@ impl Area {
     /// Whether an error means that the archive itself is damaged or was not checked. The user cannot lower it.
     pub fn is_fixed(self) -> bool {
         match self {
-            Age | Compressed | Cpio | Gzip | Limit | Mangled | OpenPgp | Rules | Source | Tar | Volume | Wrapper
-            | Zip => true,
+            Age | Compressed | Cpio | Gzip | Limit | Mangled | OpenPgp | OpenSsl | Rules | Source | Tar | Volume
+            | Wrapper | Zip => true,
             Audit | Bbolt | Certificate | Checksum | Content | Digest | Dump | Entry | Etcd | Export | Extract
             | Git | Image | Inspect | Json | Key | Loss | Nested | Postgres | Probe | Raft | Redis | Reference
             | Registry | Rehearse | Rule | Salvage | Sql | Sqlite | Swarm | Text | Unknown => false,
@@ -135,7 +137,7 @@ impl Area {
     /// Whether a failure is damage to a layer or a container, from which other errors may follow.
     pub fn is_about_layer_or_container(self) -> bool {
         match self {
-            Age | Compressed | Cpio | Gzip | Mangled | OpenPgp | Tar | Volume | Zip => true,
+            Age | Compressed | Cpio | Gzip | Mangled | OpenPgp | OpenSsl | Tar | Volume | Zip => true,
             Audit | Bbolt | Certificate | Checksum | Content | Digest | Dump | Entry | Etcd | Export | Extract
             | Git | Image | Inspect | Json | Key | Limit | Loss | Nested | Postgres | Probe | Raft | Redis
             | Reference | Registry | Rehearse | Rule | Rules | Salvage | Source | Sql | Sqlite | Swarm | Text
@@ -146,7 +148,7 @@ impl Area {
     /// Whether the findings are about a layer that can be encrypted.
     pub fn is_about_encryption(self) -> bool {
         match self {
-            Age | OpenPgp => true,
+            Age | OpenPgp | OpenSsl => true,
             Audit | Bbolt | Certificate | Checksum | Compressed | Content | Cpio | Digest | Dump | Entry | Etcd
             | Export | Extract | Git | Gzip | Image | Inspect | Json | Key | Limit | Loss | Mangled | Nested
             | Postgres | Probe | Raft | Redis | Reference | Registry | Rehearse | Rule | Rules | Salvage | Source
@@ -160,8 +162,8 @@ impl Area {
             Mangled | Source | Wrapper => true,
             Age | Audit | Bbolt | Certificate | Checksum | Compressed | Content | Cpio | Digest | Dump | Entry
             | Etcd | Export | Extract | Git | Gzip | Image | Inspect | Json | Key | Limit | Loss | Nested | OpenPgp
-            | Postgres | Probe | Raft | Redis | Reference | Registry | Rehearse | Rule | Rules | Salvage | Sql
-            | Sqlite | Swarm | Tar | Text | Volume | Zip | Unknown => false,
+            | OpenSsl | Postgres | Probe | Raft | Redis | Reference | Registry | Rehearse | Rule | Rules | Salvage
+            | Sql | Sqlite | Swarm | Tar | Text | Volume | Zip | Unknown => false,
         }
     }
 
@@ -171,9 +173,9 @@ impl Area {
         match self {
             Bbolt | Compressed | Content | Cpio | Gzip | Sql | Sqlite | Tar | Zip => true,
             Age | Audit | Certificate | Checksum | Digest | Dump | Entry | Etcd | Export | Extract | Git | Image
-            | Inspect | Json | Key | Limit | Loss | Mangled | Nested | OpenPgp | Postgres | Probe | Raft | Redis
-            | Reference | Registry | Rehearse | Rule | Rules | Salvage | Source | Swarm | Text | Volume | Wrapper
-            | Unknown => false,
+            | Inspect | Json | Key | Limit | Loss | Mangled | Nested | OpenPgp | OpenSsl | Postgres | Probe | Raft
+            | Redis | Reference | Registry | Rehearse | Rule | Rules | Salvage | Source | Swarm | Text | Volume
+            | Wrapper | Unknown => false,
         }
     }
 
@@ -182,9 +184,9 @@ impl Area {
         match self {
             Checksum | Limit | Postgres => true,
             Age | Audit | Bbolt | Certificate | Compressed | Content | Cpio | Digest | Dump | Entry | Etcd | Export
-            | Extract | Git | Gzip | Image | Inspect | Json | Key | Loss | Mangled | Nested | OpenPgp | Probe
-            | Raft | Redis | Reference | Registry | Rehearse | Rule | Rules | Salvage | Source | Sql | Sqlite
-            | Swarm | Tar | Text | Volume | Wrapper | Zip | Unknown => false,
+            | Extract | Git | Gzip | Image | Inspect | Json | Key | Loss | Mangled | Nested | OpenPgp | OpenSsl
+            | Probe | Raft | Redis | Reference | Registry | Rehearse | Rule | Rules | Salvage | Source | Sql
+            | Sqlite | Swarm | Tar | Text | Volume | Wrapper | Zip | Unknown => false,
         }
     }
 
@@ -195,8 +197,8 @@ impl Area {
             Entry | Rule | Rules => true,
             Age | Audit | Bbolt | Certificate | Checksum | Compressed | Content | Cpio | Digest | Dump | Etcd
             | Export | Extract | Git | Gzip | Image | Inspect | Json | Key | Limit | Loss | Mangled | Nested
-            | OpenPgp | Postgres | Probe | Raft | Redis | Reference | Registry | Rehearse | Salvage | Source | Sql
-            | Sqlite | Swarm | Tar | Text | Volume | Wrapper | Zip | Unknown => false,
+            | OpenPgp | OpenSsl | Postgres | Probe | Raft | Redis | Reference | Registry | Rehearse | Salvage
+            | Source | Sql | Sqlite | Swarm | Tar | Text | Volume | Wrapper | Zip | Unknown => false,
         }
     }
 
@@ -204,7 +206,7 @@ impl Area {
     /// Other inconclusive findings, such as a dump without an end marker, can mean that data is missing.
     pub fn is_unread_if_inconclusive(self) -> bool {
         match self {
-            Age | Content | Limit | OpenPgp | Source | Wrapper | Zip => true,
+            Age | Content | Limit | OpenPgp | OpenSsl | Source | Wrapper | Zip => true,
             Audit | Bbolt | Certificate | Checksum | Compressed | Cpio | Digest | Dump | Entry | Etcd | Export
             | Extract | Git | Gzip | Image | Inspect | Json | Key | Loss | Mangled | Nested | Postgres | Probe
             | Raft | Redis | Reference | Registry | Rehearse | Rule | Rules | Salvage | Sql | Sqlite | Swarm | Tar
@@ -215,7 +217,7 @@ impl Area {
     /// Whether `--salvage` can help with a failure.
     pub fn is_salvageable(self) -> bool {
         match self {
-            Age | Compressed | Cpio | Gzip | Mangled | OpenPgp | Rule | Salvage | Tar | Volume | Zip => true,
+            Age | Compressed | Cpio | Gzip | Mangled | OpenPgp | OpenSsl | Rule | Salvage | Tar | Volume | Zip => true,
             Audit | Bbolt | Certificate | Checksum | Content | Digest | Dump | Entry | Etcd | Export | Extract
             | Git | Image | Inspect | Json | Key | Limit | Loss | Nested | Postgres | Probe | Raft | Redis
             | Reference | Registry | Rehearse | Rules | Source | Sql | Sqlite | Swarm | Text | Wrapper | Unknown => {
@@ -230,8 +232,8 @@ impl Area {
             Audit | Loss => true,
             Age | Bbolt | Certificate | Checksum | Compressed | Content | Cpio | Digest | Dump | Entry | Etcd
             | Export | Extract | Git | Gzip | Image | Inspect | Json | Key | Limit | Mangled | Nested | OpenPgp
-            | Postgres | Probe | Raft | Redis | Reference | Registry | Rehearse | Rule | Rules | Salvage | Source
-            | Sql | Sqlite | Swarm | Tar | Text | Volume | Wrapper | Zip | Unknown => false,
+            | OpenSsl | Postgres | Probe | Raft | Redis | Reference | Registry | Rehearse | Rule | Rules | Salvage
+            | Source | Sql | Sqlite | Swarm | Tar | Text | Volume | Wrapper | Zip | Unknown => false,
         }
     }
 }

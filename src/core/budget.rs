@@ -42,6 +42,15 @@ const DECODER_ZEROS_DIVISOR: u64 = 16;
 /// is left, the oldest such archive is waited for and charged.
 const BACKGROUND_RESERVE_BYTES: u64 = 8 << 30;
 
+/// Every file may waste this many iterations on the keys of members that do not open. They take a few seconds.
+const FREE_ITERATIONS: u64 = 3_000_000;
+
+/// Each time this many bytes are read from the file, one more iteration may be wasted.
+const INPUT_BYTES_PER_ITERATION: u64 = 64;
+
+/// A key derivation needs this many times its cost to be left, so that the slow ones end first.
+const DERIVATION_RESERVE: u64 = 20;
+
 /// The number of inner archives that may stay uncharged.
 const MAX_UNCHARGED: usize = 64;
 
@@ -72,6 +81,8 @@ struct Account {
     free_archives: u64,
     charged_bytes: AtomicU64,
     opened_archives: AtomicU64,
+    /// The iterations of key derivations that have opened nothing.
+    failed_iterations: AtomicU64,
 }
 
 /// Maps offsets in an archive back to offsets in the file, through all decoders and enclosing archives.
@@ -123,6 +134,7 @@ impl Budget {
             free_archives: limits.inner_archives,
             charged_bytes: AtomicU64::new(0),
             opened_archives: AtomicU64::new(0),
+            failed_iterations: AtomicU64::new(0),
         };
         Self(Some(Share { account: Arc::new(account), origin: Arc::default(), work: Arc::default() }))
     }
@@ -185,6 +197,27 @@ impl Budget {
     pub fn add_work(&self, bytes: u64) {
         if let Some(share) = &self.0 {
             share.work.decoded_bytes.fetch_add(bytes, Ordering::Relaxed);
+        }
+    }
+
+    /// Whether a key derivation with so many `iterations` may be tried on this archive. The file itself has no limit.
+    ///
+    /// This allowance is separate, so that members with a foreign passphrase do not keep others from being checked.
+    #[must_use]
+    pub fn allows_key_derivation(&self, iterations: u64) -> bool {
+        let Some(Share { account, origin, .. }) = &self.0 else { return true };
+        if origin.outer.is_none() || account.ratio == 0 {
+            return true;
+        }
+        let allowed = FREE_ITERATIONS.saturating_add(origin.file_bytes(0, 0) / INPUT_BYTES_PER_ITERATION);
+        let left = allowed.saturating_sub(account.failed_iterations.load(Ordering::Relaxed));
+        left >= iterations.saturating_mul(DERIVATION_RESERVE).min(FREE_ITERATIONS / 2)
+    }
+
+    /// Charges the `iterations` of key derivations that have opened nothing.
+    pub fn add_failed_derivations(&self, iterations: u64) {
+        if let Some(share) = &self.0 {
+            share.account.failed_iterations.fetch_add(iterations, Ordering::Relaxed);
         }
     }
 

@@ -236,9 +236,9 @@ codes! {
         "The file has its full size, but part of its data was never written or was lost. Typical causes are a full or failing disk, a crash, and a copy made as a sparse file. The system log may show the cause.",
         "Get another copy, and check the disk. If this is the only copy, run `veritar repair ARCHIVE --to FILE`.";
     MANGLED_OPENSSL = "mangled/openssl-enc", Unchecked, Error, Inconclusive,
-        "file was written by `openssl enc`",
-        "veritar cannot decrypt the file, because this format does not say which cipher and key derivation were used. The format also has no integrity check.",
-        "Decrypt the file with your usual `openssl enc -d` command, and pipe the result to `veritar verify -`. A backup of MOSK (Mirantis OpenStack for Kubernetes) consists of two files in this format: a key file and the backup itself. First decrypt the key file with `openssl enc -d -aes-256-cbc -pbkdf2 -in NAME.dek -out key`, which asks for the passphrase. Then decrypt the backup with `openssl enc -d -aes-256-cbc -pbkdf2 -in NAME.encrypted -pass file:key`.";
+        "the output of `openssl enc` could not be decrypted",
+        "Nothing inside the file was checked. The format names neither its cipher nor its key derivation, so a wrong passphrase looks like unusual options or a damaged start.",
+        "Give the passphrase with `--passphrase-file`. If it is right, state the options of your backup script, as in `--openssl-enc '-aes-256-ctr -md sha512 -iter 600000'`. A `NAME.encrypted` of MOSK needs `NAME.dek` next to it. For a cipher other than AES-CBC or AES-CTR, pipe `openssl enc -d` into `veritar verify -`.";
     WRAPPER_UNSUPPORTED = "wrapper/unsupported", Unchecked, Error, Inconclusive,
         "compression or encryption format is not supported",
         "veritar recognises the format but cannot read it, so the content was not checked.",
@@ -464,6 +464,14 @@ codes! {
         "No action is needed.";
 
     // --- age ---
+    OPENSSL_TRUNCATED = "openssl/truncated", Damaged, Error, Fail,
+        "the output of `openssl enc` is truncated",
+        "The backup was interrupted, the disk was full, a copy ended early, or other data was appended.",
+        "Copy the file again from its source, or run the backup again.";
+    OPENSSL_DAMAGED = "openssl/damaged", Damaged, Error, Fail,
+        "the output of `openssl enc` is damaged",
+        "The passphrase opens the start of the file, but a later part was changed or is missing.",
+        "Copy the file again from its source, or use another backup.";
     AGE_SECRET_MISSING = "age/secret-missing", Unchecked, Error, Inconclusive,
         "a passphrase or identity is needed",
         "The file is encrypted with age, so nothing inside it was checked.",
@@ -749,7 +757,7 @@ codes! {
     ZIP_UNSUPPORTED = "zip/unsupported", Unchecked, Error, Inconclusive,
         "a zip member is encrypted, or uses an unsupported method",
         "The content of this member was not checked. veritar reads the methods stored, shrink, implode, deflate, Deflate64, bzip2, zstd and xz.",
-        "Extract the file with `7zz x`, and verify the resulting directory.";
+        "For an encrypted member, give its password with `--passphrase-file`. Otherwise, extract the file with `7zz x`, and verify the resulting directory.";
     ZIP_EXTRA_DATA = "zip/extra-data", Advice, Warning, Fail,
         "zip file has data that belongs to no member",
         "A self-extracting archive begins with a program. Otherwise, the data may be a message that was mixed into the file, or the remains of an earlier file.",

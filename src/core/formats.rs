@@ -33,6 +33,7 @@ pub enum Container {
 pub enum LayerFormat {
     OpenPgp,
     Age,
+    OpenSsl,
     Gzip,
     Zstd,
     Xz,
@@ -51,7 +52,7 @@ impl LayerFormat {
     /// Whether a layer in this format may be encrypted. An OpenPGP message can also be only signed.
     pub fn can_encrypt(self) -> bool {
         match self {
-            Self::OpenPgp | Self::Age | Self::Unknown => true,
+            Self::OpenPgp | Self::Age | Self::OpenSsl | Self::Unknown => true,
             Self::Gzip | Self::Zstd | Self::Xz | Self::Bzip2 | Self::Lzip | Self::Lz4 | Self::Compress | Self::Zip => {
                 false
             }

@@ -50,6 +50,7 @@ mod kind;
 mod limits;
 mod location;
 mod names;
+mod openssl;
 mod padding;
 mod path;
 mod secret;
@@ -73,6 +74,7 @@ pub use names::{
     is_english_month, is_english_weekday, is_year, last_suffix_role, month_names, name_words, split_known_suffix,
     suffix_role, weekday_names, without_download_suffix, without_suffixes, year_start,
 };
+pub use openssl::{AesMode, DATA_KEY_SUFFIX, KeyDerivation, KeyDigest, OpensslOptions, data_key_name};
 pub use padding::{MAX_RECORD_BYTES, is_record_padding, is_usual_record_padding};
 pub use path::{base_name, base_name_str, parent_path, parent_path_str, split_path};
 pub use secret::{ExpectedEncryption, KnownSecrets, Secret, SecretKind, SecretProvider, UsedSecret, before_secret};

@@ -75,6 +75,15 @@ pub trait SecretProvider: Send {
         ExpectedEncryption::Unknown
     }
 
+    /// Returns the sidecar file with the encrypted data key of the archive, if it has one.
+    ///
+    /// # Errors
+    /// The file could not be read.
+    #[doc(hidden)]
+    fn data_key_file(&mut self) -> io::Result<Option<Vec<u8>>> {
+        Ok(None)
+    }
+
     /// Receives each secret that has opened a layer of an archive.
     #[doc(hidden)]
     fn note_used(&mut self, _used: UsedSecret) {}

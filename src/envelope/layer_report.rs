@@ -25,6 +25,8 @@ pub enum Format {
     /// A directory whose files are read like the members of an archive.
     Folder,
     Age,
+    /// The output of `openssl enc`.
+    OpenSsl,
 }
 
 impl Format {
@@ -34,12 +36,19 @@ impl Format {
         matches!(self, Self::Gzip | Self::Zstd | Self::Xz | Self::Bzip2 | Self::Lzip | Self::Lz4 | Self::Compress)
     }
 
+    /// Whether a layer in this format may be encrypted.
+    #[doc(hidden)]
+    pub fn can_encrypt(self) -> bool {
+        self.as_layer().is_some_and(LayerFormat::can_encrypt)
+    }
+
     /// Returns the format as that of a layer, or `None` if it can only hold members.
     #[doc(hidden)]
     pub fn as_layer(self) -> Option<LayerFormat> {
         match self {
             Self::OpenPgp => Some(LayerFormat::OpenPgp),
             Self::Age => Some(LayerFormat::Age),
+            Self::OpenSsl => Some(LayerFormat::OpenSsl),
             Self::Gzip => Some(LayerFormat::Gzip),
             Self::Zstd => Some(LayerFormat::Zstd),
             Self::Xz => Some(LayerFormat::Xz),
@@ -61,7 +70,7 @@ impl Format {
             Self::Zip => Some(Container::Zip),
             Self::File => Some(Container::File),
             Self::Folder => Some(Container::Directory),
-            Self::OpenPgp | Self::Age => None,
+            Self::OpenPgp | Self::Age | Self::OpenSsl => None,
             Self::Gzip | Self::Zstd | Self::Xz | Self::Bzip2 | Self::Lzip | Self::Lz4 | Self::Compress => None,
         }
     }
@@ -72,6 +81,7 @@ impl Format {
         match self {
             Self::OpenPgp => "openpgp",
             Self::Age => "age",
+            Self::OpenSsl => "openssl",
             Self::Gzip => "gzip",
             Self::Zstd => "zstd",
             Self::Xz => "xz",

@@ -63,6 +63,7 @@
 //! from this decoder.
 #![deny(clippy::as_conversions, clippy::indexing_slicing, clippy::arithmetic_side_effects, clippy::panic)]
 
+mod aes_modes;
 mod age;
 mod bomb_guard;
 mod bzip2;
@@ -78,7 +79,9 @@ mod lz4;
 mod lzip;
 mod mangled;
 mod openpgp;
+mod openssl;
 mod parallel_inflate;
+mod plaintext;
 mod proof;
 mod salvage;
 mod salvaged;
@@ -118,7 +121,8 @@ pub use stack::{LayerStack, Unwrapped, open_in_parallel, open_layer, open_layers
 pub use trust::TrustPolicy;
 pub use untrusted::{discard_untrusted, is_complete};
 pub use zip_member::{
-    DecodedZipMember, InflatedZipMember, ZIP_DESCRIPTOR, ZipDecoder, ZipFault, ZipInflater, ZipMethod, skip_zip_member,
+    DecodedZipMember, DecryptedZipMember, InflatedZipMember, ZIP_DESCRIPTOR, ZipCipher, ZipDecoder, ZipFault,
+    ZipInflater, ZipKey, ZipMethod, skip_zip_member,
 };
 pub use zstd_encoder::{ZstdEncoder, zstd_levels};
 

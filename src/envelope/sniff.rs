@@ -3,7 +3,7 @@
 use veritar_core::to_usize;
 
 use crate::layer_report::Format;
-use crate::{age, openpgp};
+use crate::{age, openpgp, openssl};
 
 /// The layer format that begins with `head`, the first bytes of a stream.
 pub fn sniff(head: &[u8]) -> Option<Format> {
@@ -17,6 +17,7 @@ pub fn sniff(head: &[u8]) -> Option<Format> {
         // The header is followed by the magic number of a block, or by the end magic if the stream is empty.
         [b'B', b'Z', b'h', b'1'..=b'9', 0x31, 0x41, 0x59, 0x26, 0x53, 0x59, ..]
         | [b'B', b'Z', b'h', b'1'..=b'9', 0x17, 0x72, 0x45, 0x38, 0x50, 0x90, ..] => Some(Format::Bzip2),
+        [b'S' | b'U', ..] if openssl::is_openssl(head) => Some(Format::OpenSsl),
         _ if age::is_age(head) => Some(Format::Age),
         _ => openpgp::detect_message(head).map(|_| Format::OpenPgp),
     }

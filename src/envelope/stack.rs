@@ -12,7 +12,7 @@ use crate::salvage::SalvagedArchive;
 use crate::sniff::sniff;
 use crate::threaded::on_own_thread;
 use crate::trust::TrustPolicy;
-use crate::{age, bzip2, compress, gzip, lz4, lzip, openpgp, parallel_inflate, xz, zstd};
+use crate::{age, bzip2, compress, gzip, lz4, lzip, openpgp, openssl, parallel_inflate, xz, zstd};
 
 /// A format is detected from this many bytes. So many are needed because text may precede an armored message.
 const HEAD_BYTES: usize = 4096;
@@ -139,6 +139,7 @@ pub fn open_layer(
         Format::Lz4 => OpenedLayer::Readable(lz4::open_lz4(layer, depth, limits)),
         Format::Compress => OpenedLayer::Readable(compress::open_compress(layer, depth, limits)),
         Format::Age => age::open_age(layer, depth, limits, secrets)?,
+        Format::OpenSsl => openssl::open(layer, depth, limits, secrets)?,
         Format::OpenPgp => openpgp::open_openpgp(layer, depth, limits, trust, secrets, threads)?,
         Format::Zip | Format::Tar | Format::Cpio | Format::File | Format::Folder => {
             let message = format!("{format} layer is not supported by this version");

@@ -58,6 +58,8 @@ fn discard_consequences_of_stop(depth: Depth, layers: &mut [LayerReport], findin
         &code::GZIP_TRUNCATED,
         &code::COMPRESSED_TRUNCATED,
         &code::OPENPGP_TRUNCATED,
+        &code::OPENSSL_TRUNCATED,
+        &code::OPENSSL_DAMAGED,
         &code::AGE_TRUNCATED,
         // age cannot tell an incomplete chunk from a changed one.
         &code::AGE_INTEGRITY,
@@ -90,6 +92,8 @@ pub(crate) fn is_cut_short(layer: &LayerReport) -> bool {
         &code::WRAPPER_UNSUPPORTED,
         &code::OPENPGP_TRUNCATED,
         &code::OPENPGP_MALFORMED,
+        &code::OPENSSL_TRUNCATED,
+        &code::OPENSSL_DAMAGED,
         &code::AGE_TRUNCATED,
         &code::AGE_MALFORMED,
         &code::AGE_INTEGRITY,

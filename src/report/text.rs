@@ -11,8 +11,8 @@ use std::io;
 use anstyle::{AnsiColor, Style};
 use veritar_core::code::{self, Code, OnError, Severity};
 use veritar_core::{
-    Area, Container, Finding, FindingKind, counted, counted_as, escaped, escaped_message, escaped_short, human_bytes,
-    to_u64,
+    Area, Container, Finding, FindingKind, LayerFormat, counted, counted_as, escaped, escaped_message, escaped_short,
+    human_bytes, to_u64,
 };
 use veritar_history::document::Overall;
 use veritar_rule::{ARCHIVE_ONLY, CoverageStatus};
@@ -23,7 +23,7 @@ use crate::cause::{first_damage, follows_from};
 use crate::prose::TextWriter;
 use crate::row::{row_label, write_row};
 use crate::summary::Summary;
-use crate::terminal::{is_short, write_short_report};
+use crate::terminal::{is_short, missing_authentication, write_short_report};
 
 /// The style of errors and failures.
 pub const RED: Style = AnsiColor::Red.on_default().bold();
@@ -353,6 +353,9 @@ fn write_content_facts(out: &mut dyn TextWriter, outcome: &Verification) -> io::
         }
         write_row(out, "checked", value)?;
     }
+    if let Some(gap) = missing_authentication(outcome) {
+        write_row(out, "unchecked", gap)?;
+    }
     if has_no_checksums(outcome) {
         out.prose(
             &row_label("checksums"),
@@ -387,7 +390,7 @@ pub(crate) fn has_no_checksums(outcome: &Verification) -> bool {
         && !has_content_rules
         && !has_found_change
         && outcome.compared.iter().all(|comparison| comparison.agrees.is_none())
-        && outcome.packaging().layers.is_empty()
+        && outcome.packaging().layers.iter().all(|layer| layer.format == LayerFormat::OpenSsl)
 }
 
 /// Writes which members hold private keys or tokens, because anyone who can read the archive obtains them.

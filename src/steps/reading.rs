@@ -2,8 +2,8 @@
 
 use std::fmt;
 
-use veritar_core::Protection;
 use veritar_core::code::{self, Code};
+use veritar_core::{OpensslOptions, Protection};
 use veritar_history::document::{ArchiveRecord, Overall};
 use veritar_io::ObjectUrl;
 
@@ -18,6 +18,8 @@ pub struct UserOptions {
     pub unrepeatable_secret: Option<&'static str>,
     /// The values of `--limit`.
     pub limits: Vec<String>,
+    /// The value of `--openssl-enc`.
+    pub openssl: Option<OpensslOptions>,
     /// The codes that the user has set to less than an error.
     pub lowered: Vec<&'static Code>,
     /// The quoted options that choose rules and the content to check.
@@ -31,6 +33,7 @@ pub struct Reading {
     pub accepted: Vec<&'static Code>,
     secrets: String,
     limits: Vec<String>,
+    openssl: Option<OpensslOptions>,
     allows_unauthenticated: bool,
 }
 
@@ -39,7 +42,7 @@ impl Reading {
     pub(crate) fn of(archives: &[&ArchiveRecord], options: &UserOptions) -> Self {
         let findings = || archives.iter().flat_map(|archive| &archive.findings);
         let occurs = |code: &&Code| findings().any(|finding| finding.code == code.id);
-        let mut reading = Self { limits: options.limits.clone(), ..Self::default() };
+        let mut reading = Self { limits: options.limits.clone(), openssl: options.openssl, ..Self::default() };
         let flaws = archives.iter().copied().filter_map(flaws).flatten();
         for code in options.lowered.iter().copied().filter(occurs).chain(flaws) {
             reading.accept(code);
@@ -71,6 +74,9 @@ impl fmt::Display for Reading {
         if !self.secrets.is_empty() {
             write!(f, " {}", self.secrets)?;
         }
+        if let Some(options) = self.openssl {
+            write!(f, " --openssl-enc '{options}'")?;
+        }
         if self.allows_unauthenticated {
             f.write_str(" --allow-unauthenticated")?;
         }
@@ -81,7 +87,8 @@ impl fmt::Display for Reading {
 
 /// Returns whether the archive is encrypted with a passphrase.
 pub fn needs_passphrase(archive: &ArchiveRecord) -> bool {
-    archive.packaging().layers.iter().any(|layer| layer.protection.accepts_passphrase())
+    let packaging = archive.packaging();
+    packaging.has_zip_password || packaging.layers.iter().any(|layer| layer.protection.accepts_passphrase())
 }
 
 /// Returns whether a layer is encrypted only to public keys, so that no passphrase opens it.

@@ -74,7 +74,7 @@ impl ReadArchive {
 
         // Finish the rules. Only now is it known which rule sets apply.
         let facts = self.read_outcome.facts(verified.inventory.entries, self.file_name.clone(), options.previous_bytes);
-        let packaging = packaging(&self.read_outcome.layers, format);
+        let packaging = packaging(&self.read_outcome, format);
         let is_complete = facts.is_complete && verified.evaluator.is_some();
         let restored = verified.facts.restore_duplicity(verified.survey.as_deref_mut());
         let mut structure =

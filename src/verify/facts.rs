@@ -15,18 +15,23 @@ use crate::content::MemberResult;
 use crate::duplicity::{ChangeList, DuplicitySets, RestoredChain};
 use crate::options::VerifyOptions;
 use crate::outcome::MemberCounts;
+use crate::settle::ReadOutcome;
 use crate::survey::{BackupSurvey, Survey, SurveyRequest};
 
 /// The absent files are counted for at most this many inner archives.
 const MAX_INNER_ARCHIVES: usize = 1000;
 
-/// Describes an archive with these `layers` around `innermost`, the format that holds the members.
-pub(crate) fn packaging(layers: &[LayerReport], innermost: Option<Format>) -> Packaging {
+/// Describes an archive with its layers around `innermost`, the format that holds the members.
+pub(crate) fn packaging(read: &ReadOutcome, innermost: Option<Format>) -> Packaging {
     let typed = |layer: &LayerReport| PackagingLayer {
         format: layer.format.as_layer().unwrap_or(LayerFormat::Unknown),
         protection: layer.protection(),
     };
-    Packaging { layers: layers.iter().map(typed).collect(), container: innermost.and_then(Format::as_container) }
+    Packaging {
+        has_zip_password: read.has_zip_password(),
+        layers: read.layers.iter().map(typed).collect(),
+        container: innermost.and_then(Format::as_container),
+    }
 }
 
 #[derive(Default)]

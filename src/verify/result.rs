@@ -69,7 +69,7 @@ impl From<Outcome> for Verification {
 impl Verification {
     /// Returns how the archive is packed, compressed and encrypted.
     pub fn packaging(&self) -> &Packaging {
-        static UNREAD: Packaging = Packaging { layers: Vec::new(), container: None };
+        static UNREAD: Packaging = Packaging { layers: Vec::new(), container: None, has_zip_password: false };
         self.facts.packaging.as_ref().unwrap_or(&UNREAD)
     }
 

@@ -7,9 +7,11 @@
 //! A *record* is a stored digest or signature of the archive file. One source of records is the *receipt*, which
 //! `veritar backup` writes next to each archive.
 
-use veritar_archive::{WalkSummary, tar};
+use veritar_archive::{WalkSummary, ZipEncryption, tar};
 use veritar_core::code::{self, Severity};
-use veritar_core::{ArchiveCondition, Depth, ExpectedEncryption, Finding, Location, SuffixRole, last_suffix_role};
+use veritar_core::{
+    ArchiveCondition, Depth, ExpectedEncryption, Finding, Location, Secret, SuffixRole, last_suffix_role,
+};
 use veritar_envelope::{Format, Integrity, LayerReport, discard_untrusted, is_complete};
 use veritar_rule::{ArchiveFacts, EndMarker};
 
@@ -162,6 +164,9 @@ pub struct ReadOutcome {
     /// Whether a signature by a given certificate is required.
     pub(crate) needs_signature: bool,
     pub(crate) encryption: RequiredEncryption,
+    pub(crate) zip_encryption: ZipEncryption,
+    /// The passwords that have opened members of a zip archive.
+    pub(crate) zip_passwords: Vec<Secret>,
     pub(crate) records: ComparedRecords,
     /// The damage that an ordinary read found after salvaging had given up at a limit. [`Unsettled::settle`] moves it
     /// to `findings`.
@@ -333,10 +338,18 @@ impl ReadOutcome {
         self.findings.push(Finding::new(&code::OPENPGP_UNSIGNED, Location::whole(), message));
     }
 
-    /// Whether any layer is encrypted. This is also true for an input that needs no encryption, such as a directory.
+    /// Whether any layer, or every file of a zip archive, is encrypted. This is also true for an input that needs no
+    /// encryption, such as a directory.
     #[must_use]
     pub fn is_encrypted(&self) -> bool {
-        self.encryption == RequiredEncryption::NotApplicable || self.layers.iter().any(|layer| layer.encrypted)
+        self.encryption == RequiredEncryption::NotApplicable
+            || self.zip_encryption == ZipEncryption::Complete
+            || self.layers.iter().any(|layer| layer.encrypted)
+    }
+
+    /// Whether any member of a zip archive is encrypted.
+    pub(crate) fn has_zip_password(&self) -> bool {
+        self.zip_encryption != ZipEncryption::None
     }
 
     /// Adds an error if the archive should be encrypted but is not. A valid signature is accepted instead, because it
@@ -361,7 +374,8 @@ impl ReadOutcome {
     /// Returns a warning if secrets were given for an archive that is not encrypted.
     pub(crate) fn unused_secret(&self) -> Option<Finding> {
         let message = "the archive is not encrypted, although a passphrase or secret key was given";
-        let is_unused = self.encryption == RequiredEncryption::Recommended && !self.is_encrypted();
+        let is_unused =
+            self.encryption == RequiredEncryption::Recommended && !self.is_encrypted() && !self.has_zip_password();
         is_unused.then(|| Finding::new(&code::RULE_NOT_ENCRYPTED, Location::whole(), message))
     }
 

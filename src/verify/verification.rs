@@ -10,7 +10,7 @@ use std::io;
 use std::sync::Arc;
 
 use veritar_core::code::{self, OnError, Severity};
-use veritar_core::{Finding, Location, SecretProvider};
+use veritar_core::{Finding, Location, SecretProvider, UsedSecret};
 use veritar_rule::{ARCHIVE_ONLY, RuleEvaluator, RuleSelection, RuleSet, find_built_in, single_file_rules};
 
 use crate::archive::Archive;
@@ -166,7 +166,10 @@ pub(crate) fn read_opened(
         (verified, recorder)
     };
     let walked = reader.walk(verifier)?.try_map(Verifier::finish)?;
-    let (outcome, verified) = walked.map(with_recorder).settle_and_publish().into_parts();
+    let (mut outcome, verified) = walked.map(with_recorder).settle_and_publish().into_parts();
+    for password in std::mem::take(&mut outcome.zip_passwords) {
+        secrets.note_used(UsedSecret::passphrase(&password, 0));
+    }
     Ok(ReadArchive { read_outcome: outcome, verified, ..ReadArchive::default() })
 }
 

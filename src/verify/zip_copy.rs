@@ -2,7 +2,7 @@
 
 use std::io;
 
-use veritar_archive::{MemberAction, Sink, WalkOptions, walk_zip};
+use veritar_archive::{MemberAction, Sink, WalkOptions, ZipPasswords, walk_zip};
 use veritar_core::{CappedFindings, Entry, Finding, Location, code};
 use veritar_envelope::Layer;
 use veritar_io::{BufferedSource, CHUNK_BYTES, ConsumerThread, Source};
@@ -14,6 +14,7 @@ use veritar_io::{BufferedSource, CHUNK_BYTES, ConsumerThread, Source};
 pub(crate) fn copy_checked_zip(
     source: &mut dyn Source,
     options: WalkOptions<'_>,
+    mut passwords: ZipPasswords,
     out: &mut dyn io::Write,
 ) -> io::Result<io::Result<Vec<Finding>>> {
     let (limits, depth, salvage) = (options.limits.clone(), options.depth, options.salvage);
@@ -22,7 +23,7 @@ pub(crate) fn copy_checked_zip(
         let mut layer: Box<dyn Layer> = Box::new(copy);
         let mut sink = FindingSink(CappedFindings::new(limits.findings_per_code));
         let options = WalkOptions { limits: &limits, depth, salvage };
-        walk_zip(&mut layer, options, 1, &mut sink).map(|_| sink.0.finish(&Location::whole()))
+        walk_zip(&mut layer, options, 1, &mut passwords, &mut sink).map(|_| sink.0.finish(&Location::whole()))
     })?;
 
     while let Some(chunk) = source.take(CHUNK_BYTES)? {

@@ -26,6 +26,7 @@ mod needed_digests;
 mod old_archives;
 mod other_checksums;
 mod outputs;
+mod passwords;
 mod passphrase_files;
 mod project;
 mod reading_options;

@@ -24,4 +24,6 @@ pub use sink::{MemberAction, Segment, Sink, SkipAllSink};
 pub use tar_walk::{WalkOptions, WalkSummary, walk_open_ended_tar, walk_salvaged_tar, walk_tar};
 pub use volumes::{Volume, VolumeLog, join_volumes};
 pub use workers::WorkerPool;
-pub use zip_walk::{has_zip_directory, open_zipped_snapshot, walk_zip};
+pub use zip_walk::{
+    ZipEncryption, ZipPasswords, has_encrypted_member, has_zip_directory, open_zipped_snapshot, walk_zip,
+};

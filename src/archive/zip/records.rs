@@ -1,7 +1,7 @@
 //! Parses each kind of record. The offsets of the fields are those in section 4.3 of APPNOTE.TXT.
 
 use veritar_core::{bytes_at, le_u16, le_u32, le_u64, to_usize};
-use veritar_envelope::{ZIP_DESCRIPTOR, ZipInflater, ZipMethod, is_bbolt};
+use veritar_envelope::{ZIP_DESCRIPTOR, ZipCipher, ZipInflater, ZipMethod, is_bbolt};
 
 use super::metadata::{ExtraFields, Stamp};
 
@@ -13,6 +13,13 @@ const ZIP64_FIELD: u16 = 0x0001;
 pub(crate) const WRAP: u64 = 1 << 32;
 
 const ENCRYPTED_FLAG: u16 = 1;
+/// Marks the "strong encryption" of PKWARE, which veritar does not read.
+const STRONG_ENCRYPTION_FLAG: u16 = 1 << 6;
+
+/// With AES, a header has this method, and the real one is in an extra field.
+const AES_METHOD: u16 = 99;
+const AES_FIELD: u16 = 0x9901;
+
 const DESCRIPTOR_FLAG: u16 = 1 << 3;
 
 /// The kinds of records that begin with a signature.
@@ -168,9 +175,32 @@ pub(crate) struct LocalHeader {
     /// It is `None` if the sums follow the data, in a descriptor.
     pub(crate) sums: Option<Sums>,
     pub(crate) flags: u16,
+    /// The cipher and the real compression method, if the member is encrypted in a supported way.
+    pub(crate) encryption: Option<(ZipCipher, u16)>,
     pub(crate) is_zip64: bool,
     /// Whether an extra field reaches beyond the header. unzip and bsdtar report such a member as damaged.
     pub(crate) has_malformed_field: bool,
+}
+
+fn encryption(local_header: &[u8], extra: ExtraFields<'_>) -> Option<(ZipCipher, u16)> {
+    let (flags, method) = (le_u16(local_header, 6), le_u16(local_header, 8));
+    if flags & (ENCRYPTED_FLAG | STRONG_ENCRYPTION_FLAG) != ENCRYPTED_FLAG {
+        return None;
+    }
+    if method != AES_METHOD {
+        // The check byte is the highest one of the CRC, or of the time if the CRC only follows the data.
+        let check_byte = *local_header.get(if flags & DESCRIPTOR_FLAG == 0 { 17 } else { 11 })?;
+        return Some((ZipCipher::Traditional { check_byte }, method));
+    }
+    let field = extra.find(AES_FIELD)?;
+    let [version @ (1 | 2), 0, b'A', b'E', strength, _, _] = field else { return None };
+    let key_bytes = match strength {
+        1 => 16,
+        2 => 24,
+        3 => 32,
+        _ => return None,
+    };
+    Some((ZipCipher::Aes { key_bytes, has_crc: *version == 1 }, le_u16(field, 5)))
 }
 
 impl LocalHeader {
@@ -188,6 +218,7 @@ impl LocalHeader {
             common: Common::parse(record.get(4..).unwrap_or_default(), name, extra),
             sums: (!has_descriptor).then_some(Sums { crc: le_u32(record, 14), compressed_bytes, bytes }),
             flags: le_u16(record, 6),
+            encryption: encryption(record, extra),
             is_zip64: zip64.is_some(),
             has_malformed_field: extra.is_malformed(),
         }

@@ -119,10 +119,10 @@ pub(super) fn ratios(backups: &[Backup], newest: &ArchiveRecord, records: &[Arch
 
 /// Returns the compression formats of an archive, including the one inside OpenPGP.
 fn compressions(record: &ArchiveRecord) -> Vec<&str> {
-    use LayerFormat::{Age, Bzip2, Compress, Gzip, Lz4, Lzip, OpenPgp, Unknown, Xz, Zip, Zstd};
+    use LayerFormat::{Age, Bzip2, Compress, Gzip, Lz4, Lzip, OpenPgp, OpenSsl, Unknown, Xz, Zip, Zstd};
     let packaging = record.packaging();
     let names = packaging.layers.iter().zip(&record.layers).filter_map(|(typed, layer)| match typed.format {
-        Age => None,
+        Age | OpenSsl => None,
         OpenPgp => layer.details.get("compression").map(String::as_str),
         Gzip | Zstd | Xz | Bzip2 | Lzip | Lz4 | Compress | Zip | Unknown => Some(&*layer.format),
     });

@@ -81,7 +81,9 @@ fn read_options(options: &ReadOptions) -> String {
 fn all_limits(limits: &Limits) -> String {
     // This limit has no effect on a verification. Leaving it out keeps the results of earlier releases valid.
     let relevant = limits.values().filter(|(name, _)| *name != "deferred-bytes");
-    let fields: Vec<String> = relevant.map(|(name, value)| format!("{}: {value}", name.replace('-', "_"))).collect();
+    let mut fields: Vec<String> =
+        relevant.map(|(name, value)| format!("{}: {value}", name.replace('-', "_"))).collect();
+    fields.extend(limits.openssl_options().map(|options| format!("openssl: {options}")));
     format!("Limits {{ {} }}", fields.join(", "))
 }
 

@@ -53,7 +53,7 @@ pub fn preview(
 
     let mut pruner = Pruner::dry_run(&options.target, options.retention, Arc::clone(&context.stop))?;
     let series = join_series(&mut receipt, &inspection, &pruner, options, context)?;
-    identify_secrets(&mut receipt, &inspection, &series, &mut pruner, options)?;
+    identify_secrets(&mut receipt, &inspection, &series, &mut pruner, options, Vec::new())?;
     let mut assumed = assume_passed(&receipt, &series);
     if let Some(baseline) = &mut assumed.baseline {
         baseline.hide_losses(&choices_for(&receipt, options).accepted);

@@ -42,6 +42,7 @@ use crate::publish::{
     write_refusal_report,
 };
 use crate::receipt::{EarlierWarnings, RecordRun as _};
+use crate::secret_change::WatchedSecrets;
 use crate::series::JoinedSeries;
 use chain::{CensusUse, report_waiting_archives};
 use prepare::{PreparedBackup, change_suffix, prepare};
@@ -248,6 +249,17 @@ fn lock(options: &BackupOptions, context: &BackupContext) -> Result<TargetDirect
     }
 }
 
+/// Adds advice to the findings which say that the output of the user's command is no archive.
+fn advise_on_command(result: &mut BackupResult) {
+    for finding in result.outcome.iter_mut().flat_map(|outcome| &mut outcome.findings) {
+        if *finding.code == code::SOURCE_UNRECOGNISED {
+            finding.fix = Some(UNKNOWN_FORMAT_FIX.to_owned());
+        } else if *finding.code == code::SOURCE_NO_ARCHIVE {
+            finding.fix.get_or_insert_with(|| MESSAGE_FIX.to_owned());
+        }
+    }
+}
+
 /// Writes and verifies the archive. Then publishes it if it passed, and otherwise keeps or discards it.
 fn run(
     product: &mut dyn Product,
@@ -258,7 +270,8 @@ fn run(
     prepared: PreparedBackup,
     result: &mut BackupResult,
 ) {
-    let InspectedBackup { directory, series, pruner, inspection: Inspection { format, named_paths, .. } } = inspected;
+    let InspectedBackup { directory, series, pruner, inspection } = inspected;
+    let Inspection { format, named_paths, .. } = &*inspection;
     let PreparedBackup { mut archive, writer, encoding, verified, verify, survey, chain, .. } = prepared;
     let name = result.receipt.archive.clone();
     let created = result.receipt.created;
@@ -272,7 +285,8 @@ fn run(
         verify: &verify,
         stop: &context.stop,
     };
-    let streamed = stream(&stream_options, writer, secrets, |out| product.write_archive(context, out));
+    let mut secrets = WatchedSecrets { provider: secrets, used: Vec::new() };
+    let streamed = stream(&stream_options, writer, &mut secrets, |out| product.write_archive(context, out));
     let product_bytes = streamed.product_bytes;
     let is_packed = streamed.archive.as_ref().is_ok_and(|(report, _)| report.is_packed);
 
@@ -283,13 +297,13 @@ fn run(
     }
     let written = record_stream(streamed, verified, result);
     if result.receipt.product == "command" {
-        for finding in result.outcome.iter_mut().flat_map(|outcome| &mut outcome.findings) {
-            if *finding.code == code::SOURCE_UNRECOGNISED {
-                finding.fix = Some(UNKNOWN_FORMAT_FIX.to_owned());
-            } else if *finding.code == code::SOURCE_NO_ARCHIVE {
-                finding.fix.get_or_insert_with(|| MESSAGE_FIX.to_owned());
-            }
-        }
+        advise_on_command(result);
+    }
+    let packaging = result.outcome.as_ref().map(|outcome| outcome.packaging());
+    if packaging.is_some_and(|packaging| packaging.has_zip_password || packaging.has_openssl_layer()) {
+        let identified =
+            succession::identify_secrets(&mut result.receipt, inspection, series, pruner, options, secrets.used);
+        result.errors.extend(identified.err());
     }
 
     let has_passed = check_verdict_and_encryption(*format, result);

@@ -47,7 +47,7 @@ pub(super) fn prepare(
     }
     let encoding = options.encoding_for(inspection.format);
     result.receipt.archive = options.file_name(&inspection.name, inspection, &encoding);
-    identify_secrets(&mut result.receipt, inspection, series, pruner, options)?;
+    identify_secrets(&mut result.receipt, inspection, series, pruner, options, Vec::new())?;
 
     // The estimate is for the uncompressed data. An upload needs it all the same, to choose the size of its parts.
     if encoding.compression != Compression::None && options.target.directory().is_some() {

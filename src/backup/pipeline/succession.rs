@@ -2,7 +2,7 @@
 //!
 //! The *secrets* of a backup are the passphrases and keys that are needed to restore it.
 
-use veritar_core::{KnownSecrets, escaped_path, escaped_short};
+use veritar_core::{KnownSecrets, Secret, escaped_path, escaped_short};
 use veritar_history::document::{ChainPosition, DatabaseIdentity, Overall, Receipt, last_without_baseline};
 use veritar_history::{Baseline, Census, ItemChoices};
 use veritar_verify::{Verification, verify_with_facts};
@@ -154,8 +154,10 @@ pub(super) fn identify_secrets(
     series: &JoinedSeries,
     pruner: &mut Pruner,
     options: &BackupOptions,
+    inner_passphrases: Vec<Secret>,
 ) -> Result<(), BackupError> {
-    let secrets = BackupSecrets::new(options.encoding.encryption.as_ref(), inspection.unlock_key.as_ref())?;
+    let mut secrets = BackupSecrets::new(options.encoding.encryption.as_ref(), inspection.unlock_key.as_ref())?;
+    secrets.inner_passphrases = inner_passphrases;
     let mut archives = StoredArchives { secrets: &secrets, pruner, options };
     let mut comparison = compare_secrets(&series.receipts, &mut archives, receipt.created);
     comparison.secret.recipients = secrets.recipients;

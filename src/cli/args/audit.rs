@@ -306,6 +306,7 @@ pub(crate) fn repeated_options(
         secrets: typed_secret_options(keys),
         unrepeatable_secret: unrepeatable.into_iter().flatten().next(),
         limits: reading.effort.limit.clone(),
+        openssl: verifying.read.limits.openssl_options(),
         lowered: codes
             .filter(|code| verifying.severities.get(code) < Some(Severity::Error))
             .chain(tables.iter().flat_map(SeriesTable::lowered_codes))

@@ -210,6 +210,13 @@ pub(crate) struct RunArgs {
     /// Number of threads [default: number of processors]
     #[arg(long, value_name = "N", env = "VERITAR_THREADS", hide_short_help = true)]
     pub(crate) threads: Option<usize>,
+    /// Also try these options of `openssl enc`
+    ///
+    /// veritar finds the usual options by itself. State another digest, another number of iterations or AES-CTR as your
+    /// backup script does, for example '-aes-256-ctr -md sha512 -iter 600000'. Leave out the passphrase.
+    #[arg(long, value_name = "OPTIONS", env = "VERITAR_OPENSSL_ENC", allow_hyphen_values = true)]
+    #[arg(help_heading = "Secrets", hide_short_help = true)]
+    pub(crate) openssl_enc: Option<String>,
     /// Change a safety limit (repeatable)
     ///
     /// An example is `--limit budget-bytes=8G`. `veritar config show` lists the limits. You can also set limits in the

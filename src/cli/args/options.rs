@@ -39,7 +39,9 @@ fn basic_read_options(typed: &RunArgs, hash: &str, archive_hash: &str) -> Result
         return Err(CliError::Usage(format!("--threads takes a number from 1 to 1024, not {threads}")));
     }
     let (limits, hashes, archive_hashes) = (limits(&typed.limit)?, hashes(hash)?, hashes(archive_hash)?);
-    Ok(ReadOptions { limits, threads, hashes, archive_hashes, ..default })
+    let openssl = typed.openssl_enc.as_deref().map(str::parse).transpose();
+    let openssl = openssl.map_err(|expected| CliError::Usage(format!("--openssl-enc takes {expected}")))?;
+    Ok(ReadOptions { limits: limits.with_openssl_options(openssl), threads, hashes, archive_hashes, ..default })
 }
 
 /// Builds the options for verifying archives. `at` is the date of the restore.

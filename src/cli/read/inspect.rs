@@ -167,6 +167,7 @@ impl<T> Inspected<T> {
 fn is_truncation(finding: &Finding) -> bool {
     let codes = [
         &code::AGE_TRUNCATED,
+        &code::OPENSSL_TRUNCATED,
         &code::OPENPGP_TRUNCATED,
         &code::GZIP_TRUNCATED,
         &code::COMPRESSED_TRUNCATED,

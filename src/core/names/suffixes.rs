@@ -15,8 +15,6 @@ pub enum SuffixRole {
     Layer(LayerFormat),
     /// Compression that veritar cannot remove.
     OtherCompression,
-    /// Encryption that veritar cannot remove.
-    OtherEncryption,
     /// A tar. A short form such as `tgz` also names the layer around it.
     Tar(Option<LayerFormat>),
     /// A cpio archive.
@@ -51,16 +49,13 @@ impl SuffixRole {
 
     /// Whether the suffix names an encryption. A file with such a suffix can also be only signed.
     pub fn is_encryption(self) -> bool {
-        match self {
-            Self::Layer(format) => format.can_encrypt(),
-            other => other == Self::OtherEncryption,
-        }
+        matches!(self, Self::Layer(format) if format.can_encrypt())
     }
 
     /// Whether the suffix names a compression or an encryption, so that the suffix before it describes the content.
     #[inline]
     pub fn is_layer(self) -> bool {
-        matches!(self, Self::Layer(_) | Self::OtherCompression | Self::OtherEncryption)
+        matches!(self, Self::Layer(_) | Self::OtherCompression)
     }
 
     /// Whether the suffix names a format that has members.
@@ -112,7 +107,7 @@ impl Row {
 /// Looks up a suffix in lower case. The table is a `match`, because that is faster than a search, and the name of every
 /// member is looked up.
 fn row(suffix: &[u8]) -> Option<Row> {
-    use LayerFormat::{Age, Bzip2, Compress, Gzip, Lz4, Lzip, OpenPgp, Xz, Zstd};
+    use LayerFormat::{Age, Bzip2, Compress, Gzip, Lz4, Lzip, OpenPgp, OpenSsl, Xz, Zstd};
     use SuffixReader::{Census, Classifier, Series};
     use SuffixRole as Role;
 
@@ -134,7 +129,7 @@ fn row(suffix: &[u8]) -> Option<Row> {
         b"gpg" | b"pgp" => Row::new(Role::Layer(OpenPgp), ALL),
         b"asc" => Row::new(Role::Layer(OpenPgp), &[Series]),
         b"age" => Row::new(Role::Layer(Age), ALL),
-        b"enc" => Row::new(Role::OtherEncryption, &[Classifier, Series]),
+        b"enc" => Row::new(Role::Layer(OpenSsl), &[Classifier, Series]),
 
         b"tar" => Row::new(Role::Tar(None), ALL),
         b"tgz" => Row::new(Role::Tar(Some(Gzip)), ALL),

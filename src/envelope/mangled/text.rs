@@ -17,15 +17,8 @@ const MAX_TEXT_BYTES: usize = 64 << 10;
 /// Shorter text before an archive may be random data.
 const MIN_TEXT_BYTES: usize = 16;
 
-/// Recognises an archive as text: encrypted by openssl, in base64, in UTF-16, or in UTF-8 with other bytes replaced.
+/// Recognises an archive as text: in base64, in UTF-16, or in UTF-8 with other bytes replaced.
 pub(super) fn diagnose_encoding(head: &[u8], is_header: IsHeader<'_>) -> Option<Cause> {
-    if head.starts_with(b"Salted__") {
-        return Some(Cause::new(&code::MANGLED_OPENSSL, "starts with \"Salted__\""));
-    }
-    // The base64 of "Salted__" and eight more bytes.
-    if head.starts_with(b"U2FsdGVkX1") {
-        return Some(Cause::new(&code::MANGLED_OPENSSL, "starts with \"U2FsdGVkX1\", base64 of \"Salted__\""));
-    }
     diagnose_base64(head, is_header)
         .or_else(|| diagnose_utf_16(head))
         .or_else(|| diagnose_latin_1(head))

@@ -28,7 +28,7 @@ mod zstd;
 use std::io;
 
 use bytes::Bytes;
-use veritar_core::{Depth, Finding, Limits, SecretProvider, to_u64};
+use veritar_core::{Depth, Finding, Limits, Secret, SecretProvider, to_u64};
 use veritar_io::{CHUNK_BYTES, Chunk, MemorySource, Source};
 
 use crate::layer::Layer;
@@ -121,6 +121,8 @@ pub struct SalvagedArchive {
     pub limit: Option<Finding>,
     /// The layers, outermost first.
     pub layers: Vec<SalvagedLayer>,
+    /// The passwords to try, if the content is a zip archive with encrypted members.
+    pub zip_passwords: Vec<Secret>,
 }
 
 impl SalvagedArchive {

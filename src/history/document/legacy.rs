@@ -50,6 +50,7 @@ impl Packaging {
             _ => (None, layers),
         };
         Self {
+            has_zip_password: false,
             layers: layers.iter().map(packaging_layer).collect(),
             container: container.map(|container| parse_format(container).unwrap_or(Container::Unknown)),
         }

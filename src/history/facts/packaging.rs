@@ -14,6 +14,9 @@ pub struct Packaging {
     /// The format that holds the members. It is absent if reading did not get that far.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub container: Option<Container>,
+    /// Whether the container is a zip archive with encrypted members.
+    #[serde(rename = "zip_password", skip_serializing_if = "std::ops::Not::not")]
+    pub has_zip_password: bool,
 }
 
 /// A layer of compression or encryption.
@@ -26,14 +29,19 @@ pub struct PackagingLayer {
 }
 
 impl Packaging {
-    /// Whether any layer is encrypted, however deep it lies.
+    /// Whether the container or any layer is encrypted, however deep it lies.
     pub fn is_encrypted(&self) -> bool {
-        self.layers.iter().any(|layer| layer.protection.is_encrypted())
+        self.has_zip_password || self.layers.iter().any(|layer| layer.protection.is_encrypted())
     }
 
     /// Whether any layer has a format that can encrypt. Damage may hide whether such a layer does.
     pub fn may_be_encrypted(&self) -> bool {
-        self.layers.iter().any(|layer| layer.format.can_encrypt())
+        self.has_zip_password || self.layers.iter().any(|layer| layer.format.can_encrypt())
+    }
+
+    /// Whether any layer was written by `openssl enc`.
+    pub fn has_openssl_layer(&self) -> bool {
+        self.layers.iter().any(|layer| layer.format == LayerFormat::OpenSsl)
     }
 
     /// Whether the backup is a single file, such as a dump, and has no members.

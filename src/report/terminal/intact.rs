@@ -177,11 +177,11 @@ fn compared_with(path: &str, archive: &str) -> String {
 
 /// Names the integrity check of a layer. `name` is the name of its format in all outputs.
 fn layer_check(format: LayerFormat, name: &str) -> String {
-    use LayerFormat::{Age, Bzip2, Compress, Gzip, Lz4, Lzip, OpenPgp, Unknown, Xz, Zip, Zstd};
+    use LayerFormat::{Age, Bzip2, Compress, Gzip, Lz4, Lzip, OpenPgp, OpenSsl, Unknown, Xz, Zip, Zstd};
     match format {
         Age => "age integrity".to_owned(),
         OpenPgp => "OpenPGP integrity".to_owned(),
-        Gzip | Zstd | Xz | Bzip2 | Lzip | Lz4 | Compress | Zip | Unknown => format!("{name} checksum"),
+        Gzip | Zstd | Xz | Bzip2 | Lzip | Lz4 | Compress | Zip | OpenSsl | Unknown => format!("{name} checksum"),
     }
 }
 
@@ -216,6 +216,7 @@ fn not_checked(outcome: &Verification) -> Vec<String> {
         gaps.push(format!("whether {files} are missing"));
     }
     gaps.extend(missing_checksums(outcome).map(str::to_owned));
+    gaps.extend(missing_authentication(outcome).map(str::to_owned));
     if let Some(counts) = outcome.contents.counts.filter(|counts| counts.not_checked > 0) {
         gaps.push(format!("content of {}", counted(counts.not_checked, "file")));
     }
@@ -226,6 +227,21 @@ fn not_checked(outcome: &Verification) -> Vec<String> {
         gaps.push(compared_with(&comparison.with, &outcome.source));
     }
     gaps
+}
+
+/// Names what an encryption does not prove, although users may expect that it does.
+pub(crate) fn missing_authentication(outcome: &Verification) -> Option<&'static str> {
+    let is_signed = outcome.findings.iter().any(|finding| *finding.code == code::OPENPGP_SIGNATURE_GOOD);
+    let mut layers = outcome.packaging().layers.iter().zip(&outcome.layers);
+    let is_authenticated =
+        layers.any(|(typed, layer)| typed.protection.is_encrypted() && layer.integrity == Some(Integrity::Verified));
+    if is_signed || is_authenticated {
+        None
+    } else if outcome.packaging().has_openssl_layer() {
+        Some("tampering (openssl enc does not reveal it)")
+    } else {
+        outcome.packaging().has_zip_password.then_some("tampering (a zip password does not reveal it)")
+    }
 }
 
 /// Names what cannot be checked if the archive is a tar that no checksum covers.

@@ -11,7 +11,7 @@ use crate::prose::TextWriter;
 use crate::text::lacks_only_rules;
 
 pub use intact::{checks_made, missing_checksums};
-pub(crate) use intact::{unknown_result, write_pass_line};
+pub(crate) use intact::{missing_authentication, unknown_result, write_pass_line};
 pub(crate) use problems::is_about_repair;
 pub use problems::write_problems;
 

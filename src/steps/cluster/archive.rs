@@ -5,7 +5,7 @@
 
 use std::fmt;
 
-use veritar_core::{LayerFormat, Protection, shell_quoted};
+use veritar_core::{LayerFormat, OpensslOptions, Protection, shell_quoted};
 use veritar_history::PackagingLayer;
 use veritar_history::document::{ArchiveRecord, Layer};
 
@@ -18,7 +18,7 @@ pub(super) fn needs_age_identity(archive: &ArchiveRecord) -> bool {
 }
 
 /// Returns the options with which veritar decrypts the archive. There are none if it is not encrypted.
-fn decryption_options(archive: &ArchiveRecord) -> Vec<&str> {
+fn decryption_options(archive: &ArchiveRecord) -> Vec<String> {
     let mut options = Vec::new();
     if needs_passphrase(archive) {
         options.push("--passphrase-file passphrase");
@@ -33,7 +33,9 @@ fn decryption_options(archive: &ArchiveRecord) -> Vec<&str> {
     if is_unauthenticated(archive) {
         options.push("--allow-unauthenticated");
     }
-    options
+    let stated = archive.layers.iter().find_map(|layer| layer.details.get(OpensslOptions::STATED_DETAIL));
+    let openssl = stated.map(|stated| format!("--openssl-enc {}", shell_quoted(stated)));
+    options.into_iter().map(str::to_owned).chain(openssl).collect()
 }
 
 /// Returns a pipeline that passes the decoded tar in `archive` to the standard input of `consumer`.
@@ -42,6 +44,10 @@ fn decryption_options(archive: &ArchiveRecord) -> Vec<&str> {
 pub(super) fn pipe(archive: &ArchiveRecord, consumer: &str) -> String {
     let file = shell_quoted(&download::local_path(archive));
     let options = decryption_options(archive);
+    if download::has_data_key(archive) {
+        // Only the name of the archive leads to its data key.
+        return format!("veritar cat {file} {} | {consumer}", options.join(" "));
+    }
     let veritar_cat = format!("veritar cat - {}", options.join(" "));
     let has_known_secrets = archive.opened_with.is_some() && !options.is_empty();
     let packaging = archive.packaging();
@@ -71,7 +77,8 @@ fn decoder(layer: PackagingLayer, described: &Layer) -> Option<&'static str> {
         LayerFormat::Lzip => Some("lzip -dc"),
         LayerFormat::Lz4 => Some("lz4 -dc"),
         // The program `age` cannot read a passphrase file, and `unzip` cannot read a pipe.
-        LayerFormat::Age | LayerFormat::Zip | LayerFormat::Unknown => None,
+        // An old OpenSSL lacks PBKDF2.
+        LayerFormat::Age | LayerFormat::OpenSsl | LayerFormat::Zip | LayerFormat::Unknown => None,
     }
 }
 
@@ -153,7 +160,7 @@ pub(super) fn extract(archive: &ArchiveRecord, member: &str, target: &RestorePat
     // An earlier step has checked the members' content. For a registry, that takes longer than extracting.
     words.push("--skip-content '**'".to_owned());
     words.extend(accepted_findings(archive).map(|code| format!("--severity {}=warning", code.id)));
-    words.extend(decryption_options(archive).into_iter().map(str::to_owned));
+    words.extend(decryption_options(archive));
     words.join(" ")
 }
 

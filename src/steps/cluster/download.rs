@@ -1,6 +1,6 @@
 //! Builds the commands that download archives from object stores and web servers to the machine being restored.
 
-use veritar_core::{human_bytes, shell_quoted};
+use veritar_core::{OpensslOptions, data_key_name, human_bytes, shell_quoted};
 use veritar_history::cluster::AuditedArchive as _;
 use veritar_history::cluster::registry_origin::is_storage;
 use veritar_history::document::ArchiveRecord;
@@ -70,7 +70,17 @@ fn download(archive: &ArchiveRecord) -> Vec<String> {
     for (url, file) in with_later_parts(&archive.source, archive).iter().zip(local_parts(archive)) {
         commands.push(copy_command(url, &file));
     }
+    if has_data_key(archive)
+        && let Some((url, file)) = data_key_name(&archive.source).zip(data_key_name(&file))
+    {
+        commands.push(copy_command(&url, &file));
+    }
     commands
+}
+
+/// Whether the passphrase opens the archive only through its `.dek` file.
+pub(super) fn has_data_key(archive: &ArchiveRecord) -> bool {
+    archive.layers.iter().any(|layer| layer.details.contains_key(OpensslOptions::DATA_KEY_DETAIL))
 }
 
 /// Returns the command that downloads the object at `source` to `file`.

@@ -10,7 +10,7 @@ use veritar_archive::{
     ContentKind, ContentOrigin, ExpectedContent, FileName, HEAD_BYTES, SingleFile, Treatment, classify, treatment,
 };
 use veritar_core::code::{self, OnError, Severity};
-use veritar_core::{Area, Budget, Finding, KnownSecrets, SecretProvider, escaped_short};
+use veritar_core::{Area, Budget, ExpectedEncryption, Finding, KnownSecrets, SecretProvider, escaped_short};
 use veritar_envelope::{Format, TrustPolicy};
 use veritar_history::document::Database;
 use veritar_history::{Unreadable, suggests_data_loss};
@@ -42,12 +42,14 @@ pub(super) struct InnerOptions {
     may_open: bool,
     /// Whether the user asked for no rules at all.
     has_no_rules: bool,
+    /// Shows whether the user has given any secret.
+    outer_encryption: ExpectedEncryption,
     /// The options for an archive with members. Most archives have none inside, so they are built on demand.
     with_rules: OnceLock<VerifyOptions>,
 }
 
 impl InnerOptions {
-    pub(super) fn new(outer: &VerifyOptions) -> Self {
+    pub(super) fn new(outer: &VerifyOptions, outer_encryption: ExpectedEncryption) -> Self {
         let mut limits = outer.read.limits.clone();
         let may_open = limits.nested_archives > 0;
         limits.nested_archives = limits.nested_archives.saturating_sub(1);
@@ -76,7 +78,7 @@ impl InnerOptions {
             judged_content: outer.judged_content.clone(),
         };
         let has_no_rules = matches!(outer.rules.as_slice(), [only] if only.id() == ARCHIVE_ONLY);
-        Self { base, may_open, has_no_rules, with_rules: OnceLock::new() }
+        Self { base, may_open, has_no_rules, outer_encryption, with_rules: OnceLock::new() }
     }
 
     /// Returns the options for an inner archive with members. They use the built-in rule sets, because any rule sets
@@ -162,6 +164,7 @@ impl InnerArchive {
         let kind = if is_checked_script { ContentKind::File(SingleFile::SqlDump) } else { kind };
         if is_container(kind) {
             reader.set_content_kind(name, kind);
+            reader.fetch_zip_passwords(self.options.outer_encryption, secrets)?;
             return self.verify_container(reader, kind, secrets);
         }
 
@@ -229,6 +232,7 @@ impl InnerArchive {
         let options = if is_single_file { &self.options.base } else { self.options.for_container() };
         let mut read = read_opened(reader, options, secrets, None, Default::default(), &[], MemberDigests::Discard)?;
         let is_encrypted = read.read_outcome.layers.iter().any(|layer| layer.encrypted)
+            || read.read_outcome.has_zip_password()
             || read.verified.as_ref().is_some_and(|verified| verified.has_encrypted_members);
         let only_file = read.verified.as_ref().and_then(|verified| verified.databases.first()).cloned();
         let sql = read.verified.as_ref().and_then(|verified| verified.purposes.only_file);

@@ -130,7 +130,7 @@ impl<'s> ContentCheck<'s> {
         Self {
             limits,
             held_bytes: 0,
-            inner_options: Arc::new(InnerOptions::new(options)),
+            inner_options: Arc::new(InnerOptions::new(options, secrets.expected_encryption())),
             secrets: MemberSecrets::new(secrets),
             path: Vec::new(),
             size: 0,

@@ -6,6 +6,7 @@
 mod collector;
 mod recording;
 mod secrets;
+mod zip;
 
 use std::io;
 use std::sync::Arc;
@@ -13,12 +14,12 @@ use std::sync::Arc;
 use veritar_archive::tar::RawHeader;
 use veritar_archive::{
     ContentKind, ContentOrigin, ExpectedContent, FileName, HEAD_BYTES, SingleFile, Sink, Treatment, VolumeLog,
-    WalkOptions, classify, detect_non_tar, has_zip_directory, is_cpio, is_damaged_or_intact_zip, no_members_finding,
-    open_zipped_snapshot, treatment, walk_cpio, walk_file, walk_open_ended_tar, walk_salvaged_tar, walk_tar, walk_zip,
+    WalkOptions, ZipPasswords, classify, detect_non_tar, has_zip_directory, is_cpio, is_damaged_or_intact_zip,
+    no_members_finding, treatment, walk_cpio, walk_file, walk_open_ended_tar, walk_salvaged_tar, walk_tar, walk_zip,
 };
 use veritar_core::code::{self, Code, Severity};
 use veritar_core::{
-    Budget, CappedFindings, Depth, Finding, Limits, Location, SecretProvider, UsedSecret, sort_by_location,
+    Budget, CappedFindings, Depth, Finding, Limits, Location, Secret, SecretProvider, UsedSecret, sort_by_location,
 };
 use veritar_envelope::{
     Format, Layer, LayerStack, SalvagedArchive, Undone, Unwrapped, find_headers, open_in_parallel, open_layers,
@@ -32,9 +33,9 @@ use crate::digest::{ArchiveDigests, ArchiveHasher, HashAlgorithms, hash_source};
 use crate::error::Error;
 use crate::member_list::ListTarget;
 use crate::options::{Progress, ReadOptions};
+use crate::records::data_key_path;
 use crate::salvaging::{damage_without_salvaging, read_to_salvage, salvage_context};
 use crate::settle::{ComparedRecords, ReadOutcome, RequiredEncryption, Unsettled, is_named_like_encrypted};
-use crate::zip_copy::copy_checked_zip;
 use collector::FindingCollector;
 use secrets::CheckedSecrets;
 
@@ -115,6 +116,7 @@ pub struct ArchiveReader {
     list_target: Option<Arc<dyn ListTarget>>,
     /// The secrets that have opened the layers. They protect the list.
     used_secrets: Vec<UsedSecret>,
+    zip_passwords: Vec<Secret>,
     is_named_like_encrypted: bool,
 }
 
@@ -138,6 +140,7 @@ impl ArchiveReader {
         let file_name = archive.file_name().unwrap_or_default().to_owned();
         let mut reader = Self::open_layers(archive, options, secrets, gzip)?;
         reader.identify(FileName::new(file_name.as_bytes())).map_err(|error| reader.input_error(error))?;
+        reader.fetch_zip_passwords(secrets.expected_encryption(), secrets)?;
         Ok(reader)
     }
 
@@ -159,6 +162,7 @@ impl ArchiveReader {
         reader.decodes_anything = true;
         let opened = reader.prepare_zip(zip_copy).and_then(|()| reader.identify(FileName::new(file_name.as_bytes())));
         opened.map_err(|error| reader.input_error(error))?;
+        reader.fetch_zip_passwords(secrets.expected_encryption(), secrets)?;
         Ok(reader)
     }
 
@@ -172,18 +176,6 @@ impl ArchiveReader {
         let mut reader = Self::open_envelope(archive, options, secrets, gzip)?;
         reader.prepare_zip(None).map_err(|error| reader.input_error(error))?;
         Ok(reader)
-    }
-
-    fn prepare_zip(&mut self, copy: Option<Scratch>) -> io::Result<()> {
-        let Some(mut stack) = self.stack.take_if(|_| !self.salvage) else { return Ok(()) };
-        if let Some(copy) = copy
-            && !stack.layer.is_in_memory()
-            && classify(FileName::new(b""), stack.layer.peek(HEAD_BYTES)?, ContentOrigin::Named) == ContentKind::Zip
-        {
-            stack = stack.stored_in(copy)?;
-        }
-        self.outcome.depth = self.stack.insert(open_zipped_snapshot(stack, &self.limits)?).depth;
-        Ok(())
     }
 
     fn open_envelope(
@@ -208,6 +200,7 @@ impl ArchiveReader {
         let records = std::mem::take(&mut archive.records);
         let list_target = archive.list_target.take();
         let volumes = archive.volumes().cloned();
+        let data_key = archive.location.as_ref().and_then(data_key_path);
         let (source, total_bytes) = archive.open()?;
 
         // Recorded digests are compared even if the options request no digests.
@@ -218,7 +211,7 @@ impl ArchiveReader {
         let (source, digests) = hash_source(source, hasher, options.threads);
         options.progress.open(&digests, total_bytes);
 
-        let mut checked_secrets = CheckedSecrets { secrets, archive: &name, error: None, used: Vec::new() };
+        let mut checked_secrets = CheckedSecrets { secrets, archive: &name, data_key, error: None, used: Vec::new() };
         // A budget limits the total work for a file, including all archives inside it. An inner archive already has
         // a share of the budget of its outer archive. Any other archive gets a new budget.
         let limits = match options.limits.budget().is_set() {
@@ -286,6 +279,7 @@ impl ArchiveReader {
             unknown_content: None,
             list_target,
             used_secrets,
+            zip_passwords: Vec::new(),
             is_named_like_encrypted: is_named_like_encrypted(file_name.as_deref()),
         })
     }
@@ -469,21 +463,6 @@ impl ArchiveReader {
         (can_be_walked && self.kind != ContentKind::Zip).then_some(self.kind)
     }
 
-    fn copy_zip_to(mut self, out: &mut dyn io::Write) -> Result<Unsettled<io::Result<()>>, Error> {
-        let Some(mut stack) = self.stack.take() else { return Ok(Unsettled::new(self.finish(), Ok(()))) };
-        let options = WalkOptions { limits: &self.limits, depth: stack.depth, salvage: false };
-        let copied = copy_checked_zip(&mut *stack.layer, options, out).map_err(|error| self.input_error(error))?;
-        let written = match copied {
-            Ok(findings) => {
-                self.outcome.findings = findings;
-                self.outcome.layers = stack.layer.close().map_err(|error| self.input_error(error))?;
-                Ok(())
-            }
-            Err(error) => Err(error),
-        };
-        Ok(Unsettled::new(self.finish(), written))
-    }
-
     /// Passes all members to `sink` and closes every layer. If the sink stops, the rest of the archive is not read.
     ///
     /// # Errors
@@ -496,10 +475,11 @@ impl ArchiveReader {
         let findings = CappedFindings::new(self.limits.findings_per_code);
         let mut collector = FindingCollector { progress: &self.progress, sink: &mut sink, findings };
         let options = WalkOptions { limits: &self.limits, depth: stack.depth, salvage: self.salvage };
+        let mut passwords = ZipPasswords::new(std::mem::take(&mut self.zip_passwords));
         let summary = match self.kind {
             ContentKind::File(file) => walk_file(&mut *stack.layer, file, &mut collector),
             ContentKind::Cpio => walk_cpio(&mut stack.layer, options, &mut collector),
-            ContentKind::Zip => walk_zip(&mut stack.layer, options, self.threads, &mut collector),
+            ContentKind::Zip => walk_zip(&mut stack.layer, options, self.threads, &mut passwords, &mut collector),
             _ if self.salvage => walk_salvaged_tar(&mut *stack.layer, options, &mut collector),
             // The backup program duplicity writes no regular end marker, so its tars look truncated. The missing marker
             // is only tolerated inside a layer, because a real truncation would also damage that layer.
@@ -509,6 +489,8 @@ impl ArchiveReader {
             _ => walk_tar(&mut *stack.layer, options, &mut collector),
         };
         let summary = summary.map_err(input_error)?;
+        self.outcome.zip_encryption = passwords.encryption();
+        self.outcome.zip_passwords = passwords.used().cloned().collect();
 
         if let Some(finding) = no_members_finding(&summary, stack.depth, collector.findings.is_empty()) {
             collector.finding(&finding);

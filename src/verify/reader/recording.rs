@@ -1,7 +1,6 @@
 //! Starts and publishes the list of an archive that has a [`ListTarget`](crate::ListTarget).
 
 use veritar_archive::{Sink, WorkerPool};
-use veritar_envelope::Format;
 
 use super::ArchiveReader;
 use crate::digest::{HashAlgorithms, MemberHasher};
@@ -14,9 +13,10 @@ impl ArchiveReader {
     pub(crate) fn start_list(&mut self) -> Option<MemberRecorder> {
         let target = self.list_target.take().filter(|_| self.is_open())?;
         let secrets = std::mem::take(&mut self.used_secrets);
-        let is_encrypted = self.formats().iter().any(|format| matches!(format, Format::OpenPgp | Format::Age));
+        let is_encrypted = self.formats().iter().any(|format| format.can_encrypt());
         // A message that is only signed needs no secret. It gets no list, so that none is unprotected by mistake.
-        if is_encrypted && secrets.is_empty() {
+        // Nor does a zip archive, whose password is only known to be right after the list has begun.
+        if (is_encrypted || !self.zip_passwords.is_empty()) && secrets.is_empty() {
             return None;
         }
         // The findings about a signature, and about a name that promises encryption, depend on the options.

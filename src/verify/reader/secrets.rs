@@ -3,12 +3,15 @@
 use std::io;
 
 use veritar_core::{Secret, SecretProvider, UsedSecret};
+use veritar_io::ArchivePath;
 
 /// Wraps a secret provider and stores its errors, so that they are not mistaken for errors in reading the archive.
 pub(super) struct CheckedSecrets<'a> {
     pub(super) secrets: &'a mut dyn SecretProvider,
     /// The name of the archive.
     pub(super) archive: &'a str,
+    /// The place where the archive may have a data key.
+    pub(super) data_key: Option<ArchivePath>,
     pub(super) error: Option<io::Error>,
     /// The secrets that have opened a layer.
     pub(super) used: Vec<UsedSecret>,
@@ -41,7 +44,16 @@ impl SecretProvider for CheckedSecrets<'_> {
         self.check(answer)
     }
 
+    fn data_key_file(&mut self) -> io::Result<Option<Vec<u8>>> {
+        const MAX_BYTES: u64 = 64 << 10;
+
+        let Some(path) = &self.data_key else { return Ok(None) };
+        let with_name = |error: io::Error| io::Error::new(error.kind(), format!("its data key {path}: {error}"));
+        Ok(path.read_if_exists(MAX_BYTES).map_err(with_name)?.map(|(_, bytes)| bytes))
+    }
+
     fn note_used(&mut self, used: UsedSecret) {
+        self.secrets.note_used(used.clone());
         self.used.push(used);
     }
 }

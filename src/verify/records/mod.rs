@@ -14,6 +14,7 @@ use std::time::SystemTime;
 
 use base64::Engine as _;
 use base64::prelude::BASE64_STANDARD;
+use veritar_core::data_key_name;
 use veritar_history::document::{RECEIPT_SUFFIX, Receipt};
 use veritar_io::{ArchivePath, map_in_parallel};
 use veritar_probe::BackupPart;
@@ -42,7 +43,12 @@ pub(crate) fn sidecar_paths(
         .filter(|(_, kind)| *kind != RecordKind::Checksums(ChecksumScope::Directory));
     // SQLite keeps changes to a database in files with these suffixes.
     let logs: Vec<_> = ["-wal", "-journal"].into_iter().filter_map(|suffix| archive.with_suffix(suffix)).collect();
-    files.map(|(path, _)| path).chain(manifest_path(archive)).chain(logs)
+    files.map(|(path, _)| path).chain(manifest_path(archive)).chain(data_key_path(archive)).chain(logs)
+}
+
+/// Returns the path of the file that may have the data key of `archive`.
+pub(crate) fn data_key_path(archive: &ArchivePath) -> Option<ArchivePath> {
+    archive.with_file_name(&data_key_name(archive.file_name()?)?)
 }
 
 /// Reads the digests of `archive` from the checksum lists that cover its entire directory.
@@ -88,6 +94,8 @@ pub(crate) fn without_records(paths: &[ArchivePath]) -> impl Iterator<Item = &Ar
     let archives: BTreeSet<&ArchivePath> = paths.iter().filter(|path| has_several_paths && is_archive(path)).collect();
     let directories: BTreeSet<Option<ArchivePath>> = archives.iter().map(|archive| directory(archive)).collect();
 
+    let data_keys: BTreeSet<ArchivePath> = paths.iter().filter_map(data_key_path).collect();
+
     paths.iter().filter(move |path| match path.file_name().and_then(classify_name) {
         // A checksum file is dropped if any archive is in its directory.
         Some((RecordKind::Checksums(_), _)) => !directories.contains(&directory(path)),
@@ -96,6 +104,7 @@ pub(crate) fn without_records(paths: &[ArchivePath]) -> impl Iterator<Item = &Ar
             let is_archive_given = path.with_file_name(archive_name).is_some_and(|archive| archives.contains(&archive));
             !is_archive_given
         }
+        None if data_keys.contains(path) => false,
         // A PAR2 file is treated like a checksum file.
         None if is_par2(path) => !directories.contains(&directory(path)),
         None => {

@@ -101,7 +101,7 @@ impl<F: NewFile> RepairJob<'_, F> {
         let has_damage = |code| self.damage.iter().any(|finding| finding.code == code);
         if has_damage(&code::ZIP_UNSUPPORTED) {
             self.notes.push(
-                "members that are encrypted or use another method are left out; extract those with 7-Zip".to_owned(),
+                "members that need a passphrase or use another method are left out; give that, or use 7-Zip".to_owned(),
             );
             if !assessment.members.iter().any(|member| member.facts.kind.is_file() && member.facts.is_complete) {
                 return false;
@@ -175,8 +175,11 @@ impl<F: NewFile> RepairJob<'_, F> {
         assessment: SalvageAssessment,
         options: &ReadOptions,
     ) -> Result<Repaired<F>, RepairError> {
-        // A new archive without this layer would expose the content.
-        if self.request.keeps_layers && archive.layers.iter().any(|layer| layer.format == Format::Age) {
+        // A new archive without this encryption would expose the content.
+        let is_only_read = |format: Format| format.can_encrypt() && format != Format::OpenPgp;
+        let loses_encryption =
+            !archive.zip_passwords.is_empty() || archive.layers.iter().any(|layer| is_only_read(layer.format));
+        if self.request.keeps_layers && loses_encryption {
             return Ok(Repaired::CannotEncrypt);
         }
         let layers = if self.request.keeps_layers { self.new_layers(&archive)? } else { Vec::new() };
@@ -192,7 +195,7 @@ impl<F: NewFile> RepairJob<'_, F> {
         }
 
         let innermost = archive.layers.last().map(|layer| layer.format);
-        let compression = innermost.filter(|format| !matches!(format, Format::OpenPgp | Format::Age));
+        let compression = innermost.filter(|format| !format.can_encrypt());
         if let (Some(Recovered::Gap), Some(format)) = (members.first(), compression) {
             self.notes.push(format!(
                 "the start of the archive is lost, and these members were found in {format} data; if the archive had \

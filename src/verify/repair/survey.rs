@@ -93,7 +93,8 @@ pub(super) fn walk_content<S: Sink>(
     options: &ReadOptions,
 ) -> Result<(ReadOutcome, Option<S>), Error> {
     let content = Archive::from_source("", Box::new(MemorySource::new(archive.content.bytes.clone())));
-    Ok(walk(content, sink, &content_options(options), &mut KnownSecrets::default())?.settle().into_parts())
+    let mut secrets = KnownSecrets { passphrases: archive.zip_passwords.clone(), ..KnownSecrets::default() };
+    Ok(walk(content, sink, &content_options(options), &mut secrets)?.settle().into_parts())
 }
 
 /// Returns the options for reading salvaged content, whose layers have already been decoded.

@@ -9,7 +9,7 @@ use veritar_archive::{
     ContentKind, ContentOrigin, ExpectedContent, FileName, HEAD_BYTES, Treatment, classify, treatment,
 };
 use veritar_core::code::Severity;
-use veritar_core::{KnownSecrets, Limits, SuffixRole, last_suffix_role, suffix_role};
+use veritar_core::{DATA_KEY_SUFFIX, KnownSecrets, Limits, SuffixRole, last_suffix_role, suffix_role};
 use veritar_envelope::{TrustPolicy, Unwrapped, open_layers};
 use veritar_io::{ArchivePath, MemorySource};
 
@@ -85,7 +85,8 @@ pub(crate) fn is_named_like_record(path: &ArchivePath) -> bool {
     let is_sidecar = records::is_record(path)
         || name == records::POSTGRES_MANIFEST
         || par2_base(&lower_case).is_some()
-        || lower_case.ends_with(HOLD_SUFFIX);
+        || lower_case.ends_with(HOLD_SUFFIX)
+        || name.ends_with(DATA_KEY_SUFFIX);
     is_report || is_sidecar
 }
 

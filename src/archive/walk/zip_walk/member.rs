@@ -3,14 +3,18 @@
 use std::io;
 
 use veritar_core::code::{self, Code};
-use veritar_core::{Finding, Location, clipped_path, to_u64, to_usize};
-use veritar_envelope::{DecodedZipMember, ZipFault, ZipInflater, ZipMethod, skip_zip_member};
+use veritar_core::{Entry, Finding, Location, clipped_path, to_u64, to_usize};
+use veritar_envelope::{DecodedZipMember, ZipCipher, ZipFault, ZipInflater, ZipMethod, skip_zip_member};
 
 use super::delivery::Delivery;
+use super::passwords::LockedMember;
 use super::{Halt, Part, ZipWalk};
 use crate::tar::check_path_length;
 use crate::walk::sink::Segment;
 use crate::zip::{Descriptor, LocalHeader, Metadata, Record, Sums, WRAP};
+
+/// This much of an encrypted member can decide between several passwords.
+const TRIAL_BYTES: usize = 64 << 10;
 
 /// A finding about the current member, without its location.
 type Problem = (&'static Code, String);
@@ -22,6 +26,8 @@ struct Data {
     compressed_bytes: u64,
     /// Whether the end of the data was reached, so that the walk can continue after it.
     is_at_end: bool,
+    /// The position of the password with which the data was decrypted, unless the content has already confirmed it.
+    unproved_password: Option<usize>,
 }
 
 impl Data {
@@ -67,20 +73,25 @@ impl ZipWalk<'_> {
         self.sink.other_times(metadata.other_times);
         let mut delivery = Delivery::new(metadata.entry(offset), header_segment, announced.map(|sums| sums.bytes));
 
-        let data = self.read_data(&header, announced, &mut delivery)?;
+        let mut data = self.read_data(&header, announced, &mut delivery)?;
         let descriptor = match header.sums {
             None if data.is_at_end => self.peek_descriptor(&header, &data)?,
             _ => None,
         };
         let stated = header.sums.or(descriptor.map(|descriptor| descriptor.sums));
+        if let (Some((ZipCipher::Aes { has_crc: false, .. }, _)), Some(stated)) = (header.encryption, stated) {
+            // The authentication code takes the place of the CRC.
+            data.decoded.crc = stated.crc;
+        }
         // Nor must a damaged descriptor spoil a member that the directory confirms.
         let is_only_descriptor_damaged = self.options.salvage
             && central.is_some_and(|central| stated != Some(central.sums) && data.is_confirmed_by(central.sums));
         let stated = if is_only_descriptor_damaged { Some(data.sums()) } else { stated };
         let data_end = self.layer.position();
         let is_unsupported = matches!(data.decoded.fault, Some(ZipFault::Unsupported(_)));
+        let is_size_doubtful = is_unsupported || data.unproved_password.is_some();
         delivery
-            .begin(if is_unsupported { stated.map(|sums| sums.bytes) } else { Some(data.decoded.bytes) }, self.sink);
+            .begin(if is_size_doubtful { stated.map(|sums| sums.bytes) } else { Some(data.decoded.bytes) }, self.sink);
         if delivery.is_stopped() {
             return Err(Halt::Stopped);
         }
@@ -95,7 +106,9 @@ impl ZipWalk<'_> {
             self.sink.finding(&Finding::new(&code::ZIP_WRAPPED, location, message));
         }
         let expected = if is_wrapped { Some(data.sums()) } else { stated };
-        let problem = content_problem(&data, expected, announced).or_else(|| header_problem(&header, &metadata.path));
+        let problem =
+            self.with_password(content_problem(&data, expected, announced), &header, &data, &metadata.entry(offset));
+        let problem = problem.or_else(|| header_problem(&header, &metadata.path));
         let is_intact = problem.is_none() && (!is_contradicted || (self.options.salvage && data.decoded.bytes > 0));
         self.is_limited |= matches!(data.decoded.fault, Some(ZipFault::Limit(_)));
         if let Some((code, message)) = problem {
@@ -131,13 +144,11 @@ impl ZipWalk<'_> {
         let length = announced.map(|sums| sums.compressed_bytes);
         let method = match supported_method(header, announced) {
             Ok(method) => method,
-            Err(reason) => {
-                let is_at_end = skip_zip_member(&mut **self.layer, length)?;
-                let fault = if is_at_end { ZipFault::Unsupported(reason) } else { ZipFault::Truncated };
-                let decoded = DecodedZipMember { crc: 0, bytes: 0, fault: Some(fault) };
-                return Ok(Data { decoded, compressed_bytes: self.layer.position() - start, is_at_end });
-            }
+            Err(reason) => return self.skip_data(length, reason),
         };
+        if let Some((cipher, _)) = header.encryption {
+            return self.decrypt_data(cipher, method, announced, delivery);
+        }
 
         let inflated = match &mut self.ahead {
             Some(ahead) => ahead.take(start, self.layer.peek(1)?),
@@ -161,7 +172,77 @@ impl ZipWalk<'_> {
                 is_skipped
             }
         };
-        Ok(Data { decoded, compressed_bytes: self.layer.position() - start, is_at_end })
+        Ok(Data { decoded, compressed_bytes: self.layer.position() - start, is_at_end, unproved_password: None })
+    }
+
+    fn skip_data(&mut self, length: Option<u64>, reason: String) -> io::Result<Data> {
+        let start = self.layer.position();
+        let is_at_end = skip_zip_member(&mut **self.layer, length)?;
+        let fault = if is_at_end { ZipFault::Unsupported(reason) } else { ZipFault::Truncated };
+        let decoded = DecodedZipMember { crc: 0, bytes: 0, fault: Some(fault) };
+        Ok(Data { decoded, compressed_bytes: self.layer.position() - start, is_at_end, unproved_password: None })
+    }
+
+    fn decrypt_data(
+        &mut self,
+        cipher: ZipCipher,
+        method: ZipMethod,
+        announced: Option<Sums>,
+        delivery: &mut Delivery<'_>,
+    ) -> io::Result<Data> {
+        let start = self.layer.position();
+        let length = announced.map(|sums| sums.compressed_bytes);
+        let wanted = length.map_or(TRIAL_BYTES, to_usize).min(TRIAL_BYTES);
+        let head = self.layer.peek(wanted)?;
+        let member = LockedMember {
+            cipher,
+            method,
+            crc: announced.map(|sums| sums.crc),
+            data: head.get(..wanted).unwrap_or(head),
+        };
+        let (password, key) = match self.passwords.unlock(&member, self.options.limits.budget()) {
+            Ok(unlocked) => unlocked,
+            Err(reason) => return self.skip_data(length, reason.to_owned()),
+        };
+
+        let sink = &mut *self.sink;
+        let member =
+            self.decoder.decrypt(self.layer, key, method, length, &mut |bytes| delivery.receive(bytes, sink))?;
+        if member.confirms_password {
+            self.passwords.confirm(password);
+        }
+        Ok(Data {
+            compressed_bytes: self.layer.position() - start,
+            is_at_end: !matches!(member.decoded.fault, Some(ZipFault::Truncated | ZipFault::Limit(_))),
+            unproved_password: (!member.confirms_password).then_some(password),
+            decoded: member.decoded,
+        })
+    }
+
+    /// Records what the member shows about the passwords. Replaces a `problem` that a wrong one may have caused.
+    fn with_password(
+        &mut self,
+        problem: Option<Problem>,
+        header: &LocalHeader,
+        data: &Data,
+        entry: &Entry<'_>,
+    ) -> Option<Problem> {
+        let has_content = data.decoded.bytes > 0;
+        self.passwords.has_encrypted_member |= header.common.is_encrypted;
+        self.passwords.has_plain_file |= !header.common.is_encrypted && has_content && entry.kind.is_file();
+        let Some(password) = data.unproved_password else { return problem };
+        // A wrong password can give a few right bytes by chance.
+        if problem.is_none() && data.decoded.bytes >= to_u64(size_of::<u32>()) {
+            self.passwords.confirm(password);
+        }
+
+        let (code, message) = problem?;
+        if self.passwords.is_certain(password) || ![&code::ZIP_DAMAGED, &code::ZIP_CHECKSUM].contains(&code) {
+            return Some((code, message));
+        }
+        let location = Location::at(self.options.depth, entry.offset).of_entry(entry.path);
+        self.passwords.add_doubt(password, Finding::new(code, location, message));
+        Some((&code::ZIP_UNSUPPORTED, "either the passphrase is wrong, or the encrypted member is damaged".to_owned()))
     }
 
     fn peek_descriptor(&mut self, header: &LocalHeader, data: &Data) -> io::Result<Option<Descriptor>> {
@@ -173,6 +254,7 @@ impl ZipWalk<'_> {
 /// Whether the data at the start of `rest` seems to be larger than its `sums` say, by a multiple of 4 GiB.
 fn may_be_wrapped(header: &LocalHeader, sums: Sums, rest: &[u8]) -> bool {
     if header.is_zip64
+        || header.common.is_encrypted
         || sums != sums.wrapped()
         || ZipMethod::from_number(header.common.method) != Some(ZipMethod::Deflate)
     {
@@ -185,10 +267,10 @@ fn may_be_wrapped(header: &LocalHeader, sums: Sums, rest: &[u8]) -> bool {
 
 /// Returns the compression method of a member, or the reason why it cannot be decoded.
 fn supported_method(header: &LocalHeader, announced: Option<Sums>) -> Result<ZipMethod, String> {
-    if header.common.is_encrypted {
-        return Err("the member is encrypted, so its content was not checked".to_owned());
+    if header.common.is_encrypted && header.encryption.is_none() {
+        return Err("the member is encrypted with an unsupported cipher, so its content was not checked".to_owned());
     }
-    let number = header.common.method;
+    let number = header.encryption.map_or(header.common.method, |(_, method)| method);
     let method = match (number, announced) {
         (1, Some(Sums { bytes, .. })) => Some(ZipMethod::Shrink { bytes }),
         (6, Some(Sums { bytes, .. })) => Some(ZipMethod::Implode { bytes, flags: header.flags }),

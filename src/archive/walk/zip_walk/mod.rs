@@ -10,6 +10,7 @@ mod ahead;
 mod delivery;
 mod end;
 mod member;
+mod passwords;
 mod salvage;
 mod snapshot;
 
@@ -27,6 +28,7 @@ use crate::tar::{ByteCounts, EndMarker};
 use crate::zip::{Directory, ReadMembers, Record, Remains, without_split_marker};
 use ahead::InflateAhead;
 
+pub use passwords::{ZipEncryption, ZipPasswords, has_encrypted_member};
 pub use snapshot::open_zipped_snapshot;
 
 /// Whether `source` is in memory or mapped, and ends like a zip archive. Its start may be damaged, or be other data.
@@ -45,10 +47,11 @@ pub fn walk_zip(
     layer: &mut Box<dyn Layer>,
     options: WalkOptions<'_>,
     threads: usize,
+    passwords: &mut ZipPasswords,
     sink: &mut dyn Sink,
 ) -> io::Result<WalkSummary> {
     if !options.salvage {
-        return walk(layer, None, options, threads, sink);
+        return walk(layer, None, options, threads, passwords, sink);
     }
     let file = whole_content(&mut **layer)?;
     let remains = Remains::find(&file, options.limits.compared_bytes);
@@ -58,7 +61,7 @@ pub fn walk_zip(
     }
     let source: Box<dyn Source> = Box::new(MemorySource::new(file.clone()));
     let mut layer: Box<dyn Layer> = Box::new(source);
-    walk(&mut layer, Some(&file).zip(remains.as_ref()), options, 1, sink)
+    walk(&mut layer, Some(&file).zip(remains.as_ref()), options, 1, passwords, sink)
 }
 
 fn walk(
@@ -66,6 +69,7 @@ fn walk(
     damaged: Option<(&Bytes, &Remains)>,
     options: WalkOptions<'_>,
     threads: usize,
+    passwords: &mut ZipPasswords,
     sink: &mut dyn Sink,
 ) -> io::Result<WalkSummary> {
     let max_held_bytes = options.limits.compared_bytes;
@@ -77,6 +81,7 @@ fn walk(
         directory: damaged.map(|(_, remains)| &remains.directory).or(directory.as_ref()),
         ahead: directory.as_ref().and_then(|directory| InflateAhead::new(directory, threads)),
         decoder: ZipDecoder::new(options.limits),
+        passwords,
         members: ReadMembers::default(),
         held_bytes: 0,
         counts: ByteCounts::default(),
@@ -101,6 +106,9 @@ fn walk(
             false
         }
     };
+    for damage in walk.passwords.confirmed_damage() {
+        walk.sink.finding(damage);
+    }
     let ZipWalk { counts, end_marker, is_complete, .. } = walk;
     Ok(WalkSummary { counts, end_marker, is_complete, is_stopped, format: Format::Zip })
 }
@@ -141,6 +149,7 @@ struct ZipWalk<'a> {
     directory: Option<&'a Directory>,
     ahead: Option<InflateAhead<'a>>,
     decoder: ZipDecoder,
+    passwords: &'a mut ZipPasswords,
     members: ReadMembers,
     /// The memory for the two lists that are compared at the end.
     held_bytes: u64,

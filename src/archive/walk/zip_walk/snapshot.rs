@@ -13,7 +13,7 @@ use veritar_core::{Entry, Finding, Limits, Location, code, to_u64};
 use veritar_envelope::{Decoder, Format, Integrity, LayerReport, LayerStack};
 use veritar_io::{BufferedSource, Chunk, ChunkStream, Source};
 
-use super::walk_zip;
+use super::{ZipPasswords, walk_zip};
 use crate::detect::HEAD_BYTES;
 use crate::walk::sink::{MemberAction, Sink};
 use crate::walk::tar_walk::WalkOptions;
@@ -37,7 +37,8 @@ pub fn open_zipped_snapshot(mut stack: LayerStack, limits: &Limits) -> io::Resul
     let walk = thread::Builder::new().name("zip".to_owned()).spawn(move || {
         let report = LayerReport { integrity: Integrity::Verified, ..LayerReport::new(Format::Zip, depth) };
         let mut sink = SnapshotSink { sender, report };
-        walk_zip(&mut layer, WalkOptions { limits: &limits, depth, salvage: false }, 1, &mut sink)?;
+        let options = WalkOptions { limits: &limits, depth, salvage: false };
+        walk_zip(&mut layer, options, 1, &mut ZipPasswords::default(), &mut sink)?;
         sink.report.input_bytes = layer.position();
         let mut reports = layer.close()?;
         reports.push(sink.report);

@@ -224,6 +224,10 @@ impl<'a> Checks<'a> {
         let ordinary = self.check_not_cluster(sign);
         let intact = self.check_condition(position, newest);
         let size = self.check_size(position);
+        // A file that could not be read at all has no size.
+        if matches!(newest.condition, Condition::Unchecked(_)) && newest.bytes > 0 {
+            self.check_file_size(newest);
+        }
         let recent = self.check_age(newest);
         self.report_unreadable(position);
         self.report_older_failures(position);
@@ -466,9 +470,14 @@ impl<'a> Checks<'a> {
         if self.check_age(newest).is_some() {
             self.report_missed();
         }
+        self.check_file_size(newest);
+    }
+
+    /// Compares the size of a file whose content is unknown with that of the earlier ones.
+    fn check_file_size(&mut self, newest: &Backup) {
         if let Some(Decline { value, usual, .. }) = trends::file_size_of_newest(self.backups) {
             let message = format!("{} has {}, usually {}", newest.name(), human_bytes(value), human_bytes(usual));
-            let why = "The file may be truncated. veritar cannot read its format.";
+            let why = "The file may be truncated or empty. veritar could not read its content.";
             let fix = "Check it with the program that wrote it. If it is complete, use `--severity audit/newest-shrunk=warning`.";
             self.add(explained(finding(&code::AUDIT_NEWEST_SHRUNK, message), why, fix));
         }

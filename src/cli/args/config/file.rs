@@ -3,7 +3,7 @@
 use std::path::Path;
 
 use veritar_core::code::{self, Severity};
-use veritar_core::{Limits, escaped_path, parse_duration};
+use veritar_core::{Limits, OpensslOptions, escaped_path, parse_duration};
 use veritar_history::GroupRule;
 use veritar_io::{ArchivePath, ObjectUrl};
 use veritar_rule::{Problems, RuleErrors, Spanned, TableReader, closest, find_built_in, parse_toml};
@@ -89,6 +89,7 @@ impl ValueKind {
                 (is_valid, format!("a number from {} to {}", range.start(), range.end()))
             }
             Self::Place => (ArchivePath::parse(text.into()).is_ok(), "a directory or a URL".to_owned()),
+            Self::Openssl => return text.parse::<OpensslOptions>().err().map(str::to_owned),
             Self::Redundancy => (values::redundancy(text).is_ok(), "1% to 100%, or none".to_owned()),
             Self::Word(words) => (words.contains(&text), words.join(" or ")),
         };

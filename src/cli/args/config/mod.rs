@@ -72,6 +72,8 @@ enum ValueKind {
     Number(RangeInclusive<usize>),
     /// A directory, relative like files, or the URL of one.
     Place,
+    /// The options of `openssl enc`.
+    Openssl,
     /// A percentage of the archive's size, or `none`.
     Redundancy,
     /// The IDs of rule sets, or relative paths of rule files.
@@ -96,6 +98,7 @@ const KEYS: &[Key] = &[
     Key { name: "group", kind: ValueKind::Groups, default: &[] },
     Key { name: "hash", kind: ValueKind::Digests, default: &["sha256"] },
     Key { name: "max-age", kind: ValueKind::Duration, default: &[] },
+    Key { name: "openssl-enc", kind: ValueKind::Openssl, default: &[] },
     Key { name: "passphrase-file", kind: ValueKind::Files, default: &[] },
     Key { name: "redundancy", kind: ValueKind::Redundancy, default: &["none"] },
     Key { name: RESULTS, kind: ValueKind::Place, default: &[] },

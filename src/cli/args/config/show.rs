@@ -48,7 +48,7 @@ fn write_keys(out: &mut dyn Write, config: &Config) -> std::io::Result<()> {
                 continue;
             }
             (ValueKind::Number(_) | ValueKind::Flag, Some(literal)) => literal.clone(),
-            (ValueKind::Duration | ValueKind::Place, None) => {
+            (ValueKind::Duration | ValueKind::Openssl | ValueKind::Place, None) => {
                 writeln!(out, "# {} is not set", key.name)?;
                 continue;
             }

@@ -73,7 +73,7 @@ impl Finished<'_> {
                 "its layers and headers are intact, so a repair cannot correct these errors; nothing was written"
             }
             Ending::Nothing => "no member could be read, and nothing was written",
-            Ending::CannotEncrypt => "veritar cannot encrypt a new archive with age, so nothing was written",
+            Ending::CannotEncrypt => "veritar cannot encrypt a new archive in the same way, so nothing was written",
             Ending::Limited(_) => "reading stopped at a limit, and the rest may be intact; nothing was written",
             Ending::Written(written) => return written.summary(),
         };

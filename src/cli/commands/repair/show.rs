@@ -77,7 +77,9 @@ fn add_limited(text: &mut TextReport, finished: &Finished<'_>, limit: &Finding) 
 fn add_cannot_encrypt(text: &mut TextReport, finished: &Finished<'_>) {
     text.rows("error", finished.damage.iter().map(described));
     text.rows("note", finished.notes.iter().cloned());
-    text.row("note", "veritar cannot decrypt the part of an age file that follows a damaged chunk");
+    if finished.damage.iter().any(|finding| Area::of(finding.code) == Area::Age) {
+        text.row("note", "veritar cannot decrypt the part of an age file that follows a damaged chunk");
+    }
     let next = "`veritar extract --salvage` with the same passphrase or key writes the readable files, unencrypted";
     text.row("next", next);
 }

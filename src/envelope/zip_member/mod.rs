@@ -2,6 +2,9 @@
 //!
 //! All members of an archive share one [`BombGuard`], so the limits apply to the archive as they do to one layer.
 
+mod cipher;
+mod encrypted;
+
 use std::io;
 use std::ops::ControlFlow;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
@@ -16,6 +19,12 @@ use crate::bomb_guard::BombGuard;
 use crate::codec::WINDOW_BYTES;
 use crate::layer::Layer;
 use crate::{bzip2, xz, zstd};
+
+pub use cipher::{ZipCipher, ZipKey};
+pub use encrypted::DecryptedZipMember;
+
+/// The length of data that ends with its input, as decrypted data does.
+const WHOLE_INPUT: u64 = u64::MAX;
 
 /// The signature of the *data descriptor*, which follows a member whose size was unknown when its header was written.
 pub const ZIP_DESCRIPTOR: &[u8] = b"PK\x07\x08";
@@ -341,7 +350,8 @@ impl StoredData {
     }
 
     fn result(&self) -> Result<(), ZipFault> {
-        if self.remaining == Some(0) { Ok(()) } else { Err(ZipFault::Truncated) }
+        let is_whole_input = self.remaining == WHOLE_INPUT.checked_sub(self.read_bytes);
+        if self.remaining == Some(0) || is_whole_input { Ok(()) } else { Err(ZipFault::Truncated) }
     }
 }
 
@@ -413,6 +423,12 @@ fn expand(
 struct LentInput(Arc<Mutex<(Box<dyn Layer>, StoredData)>>);
 
 impl LentInput {
+    fn take_from(layer: &mut Box<dyn Layer>, length: Option<u64>) -> Self {
+        let placeholder: Box<dyn Source> = Box::new(MemorySource::new(Vec::new()));
+        let data = StoredData { remaining: length, read_bytes: 0 };
+        Self(Arc::new(Mutex::new((std::mem::replace(layer, Box::new(placeholder)), data))))
+    }
+
     fn lock(&self) -> MutexGuard<'_, (Box<dyn Layer>, StoredData)> {
         self.0.lock().unwrap_or_else(PoisonError::into_inner)
     }
@@ -432,10 +448,7 @@ fn decompress(
     open: &dyn Fn(Box<dyn Layer>) -> Box<dyn Layer>,
     emit: &mut Emit<'_>,
 ) -> io::Result<Result<(), ZipFault>> {
-    let placeholder: Box<dyn Source> = Box::new(MemorySource::new(Vec::new()));
-    let data = StoredData { remaining: length, read_bytes: 0 };
-    let input = LentInput(Arc::new(Mutex::new((std::mem::replace(layer, Box::new(placeholder)), data))));
-
+    let input = LentInput::take_from(layer, length);
     let source: Box<dyn Source> = Box::new(BufferedSource::new(input.clone()));
     let result = read_decoder(open(Box::new(source)), &input, emit);
     std::mem::swap(layer, &mut input.lock().0);
