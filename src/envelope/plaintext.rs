@@ -42,10 +42,10 @@ fn has_signature(head: &[u8]) -> bool {
     }
 }
 
-/// Recognises tar, cpio, databases and text. Random bytes pass each test less than once in 2^44 times.
+/// Recognises tar, cpio, databases and text. Random bytes pass each test less than once in 2^43 times.
 fn is_regular(head: &[u8]) -> bool {
     const EQUAL_BYTES: usize = 8;
-    const ASCII_BYTES: usize = 48;
+    const TEXT_BYTES: usize = 32;
     /// 256 random bytes have about 162 different values.
     const MAX_VALUES: usize = 100;
 
@@ -53,7 +53,8 @@ fn is_regular(head: &[u8]) -> bool {
         sample.sort_unstable();
         sample.chunk_by(u8::eq).count() <= MAX_VALUES
     };
-    head.first_chunk::<ASCII_BYTES>().is_some_and(|start| start.is_ascii())
+    let is_text = |byte: &u8| byte.is_ascii_graphic() || byte.is_ascii_whitespace();
+    head.first_chunk::<TEXT_BYTES>().is_some_and(|start| start.iter().all(is_text))
         || head.chunk_by(u8::eq).any(|run| run.len() >= EQUAL_BYTES)
         || head.first_chunk().copied().is_some_and(has_few_values)
 }

@@ -85,7 +85,18 @@ fn a_data_key_opens_the_backup_of_mosk() {
 
     shell.ok(&format!("tar --delete --wildcards -f ucp.tar '*/key.pem'; {encrypt}"));
     assert_eq!(shell.run("veritar verify b --passphrase-file pw").0, 1);
+    assert!(shell.run(": > b/ucp.tar.dek; veritar verify b --passphrase-file pw").1.contains("has no key"));
     assert_eq!(shell.run("rm b/*.dek; veritar verify b --passphrase-file pw").0, 3);
+}
+
+#[test]
+fn decrypted_keys_are_not_quoted() {
+    let Some(shell) = site() else { return };
+    shell
+        .ok(&format!("echo hunter2hunter2hunter2hunter2hunter2 | {ENC} -aes256 | tee b/a.dek b/env.enc > b/a.tar.enc"));
+    shell.ok("tar -cf outer.tar b");
+    let (_, out, errors) = shell.run(&format!("{VERIFY} b/* outer.tar --format json"));
+    assert!(out.contains("may be a key") && !(out + &errors).contains("hunter2"));
 }
 
 #[test]
@@ -154,7 +165,7 @@ fn foreign_members_stay_unchecked_without_hiding_later_damage() {
         "{ENC} -aes256 < a.tar.gz > own.tgz.enc; truncate -s 999 own.tgz.enc; tar -rf outer.tar own.tgz.enc"
     ));
     let (exit, report, _) = shell.run(&format!("{VERIFY} outer.tar --format json"));
-    assert_eq!((exit, report.contains("limit/"), report.contains("were not tried")), (1, false, true), "{report}");
+    assert_eq!((exit, report.contains("limit/reached"), report.contains("were not tried")), (1, false, true), "{report}");
 }
 
 #[test]

@@ -91,6 +91,10 @@ impl<'a> KeySearch<'a> {
         Ok(None)
     }
 
+    pub(super) fn has_empty_data_key(&self) -> bool {
+        self.data_key_file.as_ref().is_some_and(|file| file.len() <= HEADER_BYTES)
+    }
+
     pub(super) fn describe_failure(&self) -> &'static str {
         if !self.has_passphrase {
             "the file was encrypted with `openssl enc`, and no passphrase was given"
@@ -98,7 +102,7 @@ impl<'a> KeySearch<'a> {
             "the slow key derivations of `openssl enc` were not tried, because many earlier members did not open; \
              leave those out with --skip-content"
         } else if self.data_key_file.is_some() {
-            "either the passphrase is wrong, the .dek file does not fit, or `openssl enc` was run with other options"
+            "either the passphrase is wrong, the .dek file is damaged or of another backup, or the options are unusual"
         } else {
             "either the passphrase is wrong, or `openssl enc` was run with other options"
         }

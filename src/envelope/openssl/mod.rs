@@ -53,7 +53,17 @@ pub(crate) fn open(
 
     let mut search = KeySearch::new(head, limits);
     let Some(found) = search.run(secrets)? else {
-        report.findings.push(Finding::new(&code::MANGLED_OPENSSL, Location::at(depth, 0), search.describe_failure()));
+        if search.has_empty_data_key() {
+            add_damage(
+                &mut report,
+                &code::OPENSSL_TRUNCATED,
+                0,
+                "the .dek file has no key, so nothing opens the backup",
+            );
+        } else {
+            let message = search.describe_failure();
+            report.findings.push(Finding::new(&code::MANGLED_OPENSSL, Location::at(depth, 0), message));
+        }
         return close_unopened(binary.into_stream(), report);
     };
     secrets.note_used(UsedSecret::passphrase(&found.passphrase, 0));

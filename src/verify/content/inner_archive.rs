@@ -157,6 +157,7 @@ impl InnerArchive {
         let mut reader =
             ArchiveReader::open_layers(Archive::of_member(source), &options, secrets, GzipDecoding::Sequential)?;
         let name = if reader.formats().is_empty() { name } else { name.inside_layers() };
+        let is_decrypted = reader.formats().iter().any(|format| format.can_encrypt());
         let head = reader.peek(HEAD_BYTES)?;
         let kind = classify(name, head, ContentOrigin::Member);
         let is_checked_script =
@@ -192,7 +193,11 @@ impl InnerArchive {
                 content
             }
             _ => {
-                let content = no_backup::result(kind, name, head);
+                let content = if is_decrypted {
+                    no_backup::decrypted_result(kind, name, head)
+                } else {
+                    no_backup::result(kind, name, head)
+                };
                 MemberResult { decoded_start: self.read_decoded_start(&mut reader)?, ..content }
             }
         };

@@ -35,6 +35,14 @@ pub(super) fn result(kind: ContentKind, name: FileName<'_>, head: &[u8]) -> Memb
     result
 }
 
+/// Like [`result`], but does not quote text that may be a key or a password.
+pub(super) fn decrypted_result(kind: ContentKind, name: FileName<'_>, head: &[u8]) -> MemberResult {
+    if !matches!(kind, ContentKind::ShortText | ContentKind::Ordinary) {
+        return result(kind, name, head);
+    }
+    by_treatment(treatment(kind, name.promise(), ContentOrigin::Member), || "it contains only text".to_owned())
+}
+
 /// Returns the result for a member that is recognised, but cannot be checked for this `reason`.
 pub(super) fn not_checked(reason: String) -> MemberResult {
     by_treatment(Treatment::CannotCheck, || reason)

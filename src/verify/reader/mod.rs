@@ -4,6 +4,7 @@
 //! *salvage* it is to continue after damage, instead of stopping there.
 
 mod collector;
+mod non_archive;
 mod recording;
 mod secrets;
 mod zip;
@@ -13,11 +14,11 @@ use std::sync::Arc;
 
 use veritar_archive::tar::RawHeader;
 use veritar_archive::{
-    ContentKind, ContentOrigin, ExpectedContent, FileName, HEAD_BYTES, SingleFile, Sink, Treatment, VolumeLog,
+    ContentKind, ContentOrigin, ExpectedContent, FileName, HEAD_BYTES, SingleFile, Sink, VolumeLog,
     WalkOptions, ZipPasswords, classify, detect_non_tar, has_zip_directory, is_cpio, is_damaged_or_intact_zip,
-    no_members_finding, treatment, walk_cpio, walk_file, walk_open_ended_tar, walk_salvaged_tar, walk_tar, walk_zip,
+    no_members_finding, walk_cpio, walk_file, walk_open_ended_tar, walk_salvaged_tar, walk_tar, walk_zip,
 };
-use veritar_core::code::{self, Code, Severity};
+use veritar_core::code::{self, Severity};
 use veritar_core::{
     Budget, CappedFindings, Depth, Finding, Limits, Location, Secret, SecretProvider, UsedSecret, sort_by_location,
 };
@@ -37,6 +38,7 @@ use crate::records::data_key_path;
 use crate::salvaging::{damage_without_salvaging, read_to_salvage, salvage_context};
 use crate::settle::{ComparedRecords, ReadOutcome, RequiredEncryption, Unsettled, is_named_like_encrypted};
 use collector::FindingCollector;
+use non_archive::{about_decrypted, code_for_non_archive};
 use secrets::CheckedSecrets;
 
 /// Reads `archive` and passes its members to `sink`.
@@ -312,6 +314,8 @@ impl ArchiveReader {
                 Some(_) if self.salvaged.is_some() && has_member(layer)? => ContentKind::Tar,
                 Some((code, message)) => {
                     let code = code_for_non_archive(code, kind, name);
+                    let is_decrypted = stack.formats.iter().any(|format| format.can_encrypt());
+                    let message = if is_decrypted { about_decrypted(code, kind, message) } else { message };
                     let mut finding = Finding::new(code, Location::at(stack.depth, 0), message);
                     if !self.decodes_anything || self.salvage || stack.formats.is_empty() || kind == ContentKind::Empty
                     {
@@ -536,16 +540,6 @@ impl ArchiveReader {
             ..self.outcome
         }
     }
-}
-
-/// Chooses the code for content that is not an archive. `detected` is the code from the detection of its format.
-///
-/// Content in an unknown format makes the verdict inconclusive. A short text or an error message under the name of a
-/// backup gets another code, because it shows that the backup failed.
-fn code_for_non_archive(detected: &'static Code, kind: ContentKind, name: FileName<'_>) -> &'static Code {
-    let is_text = matches!(kind, ContentKind::ErrorMessage | ContentKind::ShortText | ContentKind::DisplacedDatabase);
-    let is_failed_backup = is_text && treatment(kind, name.promise(), ContentOrigin::Named) == Treatment::Fail;
-    if is_failed_backup && detected == &code::SOURCE_UNRECOGNISED { &code::SOURCE_NO_ARCHIVE } else { detected }
 }
 
 /// Whether a layer contains a tar header at any offset. The layer must be in memory, so that `peek` returns all of it.

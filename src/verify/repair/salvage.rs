@@ -112,9 +112,6 @@ impl<F: NewFile> RepairJob<'_, F> {
                 becomes a file";
             self.notes.push(note.to_owned());
         }
-        if self.request.keeps_layers {
-            self.notes.push("the new archive is a tar, and not a zip file".to_owned());
-        }
         true
     }
 
@@ -181,6 +178,9 @@ impl<F: NewFile> RepairJob<'_, F> {
             !archive.zip_passwords.is_empty() || archive.layers.iter().any(|layer| is_only_read(layer.format));
         if self.request.keeps_layers && loses_encryption {
             return Ok(Repaired::CannotEncrypt);
+        }
+        if self.request.keeps_layers && assessment.format == Some(Format::Zip) {
+            self.notes.push("the new archive is a tar, and not a zip file".to_owned());
         }
         let layers = if self.request.keeps_layers { self.new_layers(&archive)? } else { Vec::new() };
         (self.request.progress)("writing the new archive");

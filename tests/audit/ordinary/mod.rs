@@ -84,7 +84,7 @@ fn a_bad_newest_backup_is_replaced_by_the_last_good_one() {
         // This tar ends after a complete member, without its end marker.
         ("seq 5 > data/orders; tar -c data | head -c 1536 | gzip > NEWEST", 1, "audit/newest-failed"),
         ("seq 5 > data/orders; tar -czf NEWEST data", 1, "audit/newest-shrunk"),
-        (&format!("cp {} NEWEST.gpg", at("kept/ucp-mke-3.4.5.tar.gpg")), 3, "audit/newest-unchecked"),
+        ("printf Salted__ | cat - b/shop-2030-01-03.tar.gz > NEWEST.enc", 3, "audit/newest-unchecked"),
         ("night shop-2031-01-04.tar.gz", 3, "audit/time-unknown"),
     ];
     for (script, expected_exit, code) in cases {

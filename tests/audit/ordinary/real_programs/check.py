@@ -52,7 +52,7 @@ class Mornings:
         return attempt(*at(date(day) + AUDIT_TIME), *command, *self.option, *options, **process)
 
     def cron(self, name, day):
-        """Runs the line for /etc/crontab from docs/audit.md."""
+        """Runs a quiet audit, as cron does."""
         mirror(snapshot(self.history, name, day), BACKUPS)
         report = self.audit(day, "-q")
         self.keep(name, day, report.stdout)

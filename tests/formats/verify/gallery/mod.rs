@@ -22,7 +22,7 @@ const CONTENT: &str = include_str!("content.sh");
 const ARCHIVES: &str = include_str!("archives.txt");
 
 /// Errors that name a format which veritar does not read.
-const OTHER_FORMAT: [&str; 2] = ["source/other-archive", "mangled/openssl-enc"];
+const OTHER_FORMAT: [&str; 1] = ["source/other-archive"];
 
 /// Writers that are tried every day: veritar has failed healthy archives by them before.
 const EVERY_DAY: [&str; 3] = ["GNU tar", "bsdtar", "Python"];
@@ -101,7 +101,7 @@ impl Entry {
     }
 }
 
-const NEEDS_SECRET: [&str; 2] = ["openpgp/passphrase-missing", "openpgp/key-missing"];
+const NEEDS_SECRET: [&str; 3] = ["mangled/openssl-enc", "openpgp/passphrase-missing", "openpgp/key-missing"];
 
 /// Runs the commands of a writer. The result is `None` if this version of the program cannot write the archive.
 fn results(folder: &Path, writer: &Writer) -> Vec<Option<Result<Entry, String>>> {

@@ -1,0 +1,27 @@
+//! Describes content that is not an archive.
+
+use veritar_archive::{ContentKind, ContentOrigin, FileName, Treatment, treatment};
+use veritar_core::DATA_KEY_SUFFIX;
+use veritar_core::code::{self, Code};
+
+/// Chooses the code for content that is not an archive. `detected` is the code from the detection of its format.
+///
+/// Content in an unknown format makes the verdict inconclusive. A short text or an error message under the name of a
+/// backup gets another code, because it shows that the backup failed.
+pub(super) fn code_for_non_archive(detected: &'static Code, kind: ContentKind, name: FileName<'_>) -> &'static Code {
+    if name.without_layers().ends_with(DATA_KEY_SUFFIX.as_bytes()) {
+        return &code::SOURCE_UNRECOGNISED;
+    }
+    let is_text = matches!(kind, ContentKind::ErrorMessage | ContentKind::ShortText | ContentKind::DisplacedDatabase);
+    let is_failed_backup = is_text && treatment(kind, name.promise(), ContentOrigin::Named) == Treatment::Fail;
+    if is_failed_backup && detected == &code::SOURCE_UNRECOGNISED { &code::SOURCE_NO_ARCHIVE } else { detected }
+}
+
+/// Adapts a `message` to decrypted content. That may be a key or a password, so only an error message is quoted.
+pub(super) fn about_decrypted(code: &Code, kind: ContentKind, message: String) -> String {
+    if kind == ContentKind::ErrorMessage || ![&code::SOURCE_NO_ARCHIVE, &code::SOURCE_UNRECOGNISED].contains(&code) {
+        return format!("after decryption: {message}");
+    }
+    "the decrypted content is not a backup in a known format; it may be a key, so only `veritar cat` shows it"
+        .to_owned()
+}
