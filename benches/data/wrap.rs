@@ -90,10 +90,13 @@ impl Wrapper {
             Self::Xz => program("xz", &["-T2", "-2", "-c"]),
             Self::Age => program("age", &["--encrypt", "--identity", IDENTITY_FILE]),
             Self::Zip => program("bsdtar", &["-cf", "-", "--format=zip", "@-"]),
-            Self::ZipPassword => program(
-                "bsdtar",
-                &["-cf", "-", "--format=zip", "--options=encryption", "--passphrase", PASSPHRASE, "@-"],
-            ),
+            Self::ZipPassword => {
+                // bsdtar cannot encrypt while it converts an archive.
+                let script = "mkdir -p unpacked && tar -xvC unpacked > names && \
+                    bsdtar -cnf - --format=zip --options=encryption --passphrase \"$0\" -T names -C unpacked && \
+                    rm -r unpacked names";
+                program("sh", &["-c", script, PASSPHRASE])
+            }
             Self::OpenSsl => program("openssl", OPENSSL_ENC),
             Self::Gpg(gpg) => {
                 let mut command = program("gpg", UNATTENDED);

@@ -165,7 +165,11 @@ fn foreign_members_stay_unchecked_without_hiding_later_damage() {
         "{ENC} -aes256 < a.tar.gz > own.tgz.enc; truncate -s 999 own.tgz.enc; tar -rf outer.tar own.tgz.enc"
     ));
     let (exit, report, _) = shell.run(&format!("{VERIFY} outer.tar --format json"));
-    assert_eq!((exit, report.contains("limit/reached"), report.contains("were not tried")), (1, false, true), "{report}");
+    assert_eq!(
+        (exit, report.contains("limit/reached"), report.contains("were not tried")),
+        (1, false, true),
+        "{report}"
+    );
 }
 
 #[test]

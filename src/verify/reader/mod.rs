@@ -14,9 +14,9 @@ use std::sync::Arc;
 
 use veritar_archive::tar::RawHeader;
 use veritar_archive::{
-    ContentKind, ContentOrigin, ExpectedContent, FileName, HEAD_BYTES, SingleFile, Sink, VolumeLog,
-    WalkOptions, ZipPasswords, classify, detect_non_tar, has_zip_directory, is_cpio, is_damaged_or_intact_zip,
-    no_members_finding, walk_cpio, walk_file, walk_open_ended_tar, walk_salvaged_tar, walk_tar, walk_zip,
+    ContentKind, ContentOrigin, ExpectedContent, FileName, HEAD_BYTES, SingleFile, Sink, VolumeLog, WalkOptions,
+    ZipPasswords, classify, detect_non_tar, has_zip_directory, is_cpio, is_damaged_or_intact_zip, no_members_finding,
+    walk_cpio, walk_file, walk_open_ended_tar, walk_salvaged_tar, walk_tar, walk_zip,
 };
 use veritar_core::code::{self, Severity};
 use veritar_core::{
