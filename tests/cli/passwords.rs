@@ -83,8 +83,8 @@ fn a_data_key_opens_the_backup_of_mosk() {
     assert!(report.contains("tampering"), "{report}");
     shell.ok("veritar cat b/ucp.tar.encrypted --passphrase-file pw | cmp - ucp.tar");
 
-    shell.ok(&format!("tar --delete --wildcards -f ucp.tar '*/key.pem'; {encrypt}"));
-    assert_eq!(shell.run("veritar verify b --passphrase-file pw").0, 1);
+    shell.ok(&format!("mkdir x; tar -xf ucp.tar -C x; tar -cf ucp.tar -C x --exclude key.pem .; {encrypt}"));
+    shell.fails("veritar verify b --passphrase-file pw >&2", 1, &["rule/missing", "key.pem"]);
     assert!(shell.run(": > b/ucp.tar.dek; veritar verify b --passphrase-file pw").1.contains("has no key"));
     assert_eq!(shell.run("rm b/*.dek; veritar verify b --passphrase-file pw").0, 3);
 }
