@@ -67,7 +67,14 @@ pub const MARIADB: &str = r#"
     ) 9< "$TEST_FIXTURES"
     server_options+=(--datadir=$PWD/data)
     mariadbd "${server_options[@]}" --socket=$PWD/s --skip-networking --pid-file=$PWD/pid > server-log 2>&1 &
-    trap "kill $!; wait" EXIT
+    # A server with federated tables can hang while it shuts down.
+    stop_test_server() {
+        kill $1
+        for _ in {1..300}; do kill -0 $1 2> /dev/null || break; sleep 0.1; done
+        kill -KILL $1 2> /dev/null || true
+        wait
+    }
+    trap "stop_test_server $!" EXIT
     printf '[client]\nsocket=%s\nuser=root\n' "$PWD/s" > .my.cnf
     until mariadb-admin ping > log 2>&1; do kill -0 $! || server_failed; sleep 0.1; done
 "#;
