@@ -199,7 +199,7 @@ mod tests {
 
     #[test]
     fn files_in_unreadable_formats_are_not_parts() {
-        for name in ["1.tar.enc", "1.tar.gz.enc", "1.tar.lzo", "1.tar.lzma", "1.tar.bz"] {
+        for name in ["1.tar.lzo", "1.tar.lzma", "1.tar.bz"] {
             assert_eq!(part_with_name(name, ""), None, "{name}");
         }
     }

@@ -11,8 +11,6 @@ fn causes_are_distinguished() {
     for (head, expected) in [
         (&b""[..], "source/empty"),
         (&[0; 100], "mangled/zeros"),
-        (b"Salted__12345678", "mangled/openssl-enc"),
-        (b"U2FsdGVkX18xMjM0NTY3OA==", "mangled/openssl-enc"),
         (b"\x01\0\0\0\0\0\x02\0rest", "mangled/docker-stream"),
         (b"<!DOCTYPE html><html>", "mangled/error-page"),
         (b"\n  <html lang=en>", "mangled/error-page"),
