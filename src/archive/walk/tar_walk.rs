@@ -26,6 +26,9 @@ const DATA_BYTES: usize = 4 * CHUNK_BYTES;
 /// header. With small members in a mapped file, waiting for memory takes longer than everything else.
 const NEXT_HEADER_BYTES: usize = 1024;
 
+/// The number of bytes at the start of a payload that are prefetched for a sink that reads the members.
+const PAYLOAD_START_BYTES: usize = 1024;
+
 /// The number of bytes that the walk parses before it advances the source.
 const BATCH_BYTES: usize = DATA_BYTES;
 
@@ -213,6 +216,9 @@ impl Walk {
             if parser.awaits_header() {
                 // The next header is fetched from memory while this one is parsed.
                 prefetch::<NEXT_HEADER_BYTES>(after_payload(rest));
+                if self.action == MemberAction::Read {
+                    prefetch::<PAYLOAD_START_BYTES>(rest.get(BLOCK_BYTES..).unwrap_or_default());
+                }
             }
             match parser.step(rest, is_end) {
                 Step::Need(bytes) => return (consumed, Next::Peek(bytes)),

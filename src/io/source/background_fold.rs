@@ -7,6 +7,10 @@ use bytes::Bytes;
 
 use super::ConsumerThread;
 
+/// The digest of a whole stream cannot be divided among threads, and is often the slowest stage. This many chunks keep
+/// its thread busy while the reader waits for a batch of members.
+const QUEUED_CHUNKS: usize = 24;
+
 /// Folds the bytes of a stream into a `T`, in order.
 pub struct BackgroundFold<T> {
     step: fn(&mut T, &[u8]),
@@ -48,7 +52,7 @@ impl<T: Clone + Send + 'static> BackgroundFold<T> {
 }
 
 fn start<T: Send + 'static>(mut state: T, step: fn(&mut T, &[u8]), name: &str) -> io::Result<Worker<T>> {
-    let thread = ConsumerThread::spawn(name, move |chunks| {
+    let thread = ConsumerThread::with_queue(QUEUED_CHUNKS, name, move |chunks| {
         for bytes in chunks {
             step(&mut state, &bytes);
         }

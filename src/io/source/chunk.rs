@@ -143,14 +143,22 @@ pub struct BufferedSource<F> {
     stream: F,
     /// Bytes read from the stream and not consumed yet.
     buffered: Bytes,
+    /// The latest chunk, if `buffered` ends with a copy of its start.
+    partly_copied: Option<PartlyCopied>,
     position: u64,
     ended: bool,
+}
+
+#[derive(Debug)]
+struct PartlyCopied {
+    chunk: Bytes,
+    copied_bytes: usize,
 }
 
 impl<F: ChunkStream> BufferedSource<F> {
     /// Starts at offset 0.
     pub fn new(stream: F) -> Self {
-        Self { stream, buffered: Bytes::new(), position: 0, ended: false }
+        Self { stream, buffered: Bytes::new(), partly_copied: None, position: 0, ended: false }
     }
 
     /// Returns the stream, and discards any buffered bytes.
@@ -160,6 +168,10 @@ impl<F: ChunkStream> BufferedSource<F> {
 
     /// Replaces the buffer with the next chunk. Returns false at the end of the stream.
     fn refill(&mut self) -> io::Result<bool> {
+        if let Some(PartlyCopied { chunk, copied_bytes }) = self.partly_copied.take() {
+            self.buffered = chunk.slice(copied_bytes..);
+            return Ok(true);
+        }
         if self.ended {
             return Ok(false);
         }
@@ -175,12 +187,34 @@ impl<F: ChunkStream> BufferedSource<F> {
         }
     }
 
-    /// Joins chunks until `wanted` bytes are contiguous or the stream ends.
+    /// Makes `wanted` bytes contiguous, unless the stream ends first.
+    ///
+    /// Only the bytes around the border of two chunks are copied. zstd, for example, needs each of its blocks in one
+    /// piece, and nearly every border is inside a block.
     fn gather(&mut self, wanted: usize) -> io::Result<()> {
-        let mut joined = Vec::with_capacity(wanted.min(super::CHUNK_BYTES).max(self.buffered.len()));
-        joined.extend_from_slice(&self.buffered);
-        while joined.len() < wanted && self.refill()? {
-            joined.extend_from_slice(&self.buffered);
+        let mut max_bytes = wanted;
+        let mut joined = Vec::new();
+        if let Some(PartlyCopied { chunk, copied_bytes }) = self.partly_copied.take() {
+            let earlier_bytes = self.buffered.len().saturating_sub(copied_bytes);
+            joined.extend_from_slice(&self.buffered[..earlier_bytes]);
+            self.buffered = chunk.slice(copied_bytes.saturating_sub(self.buffered.len())..);
+            if earlier_bytes == 0 && self.buffered.len() >= wanted {
+                return Ok(());
+            }
+            // A reader that advances in small steps must not cause a copy at each.
+            max_bytes = wanted.saturating_add(earlier_bytes);
+        }
+
+        joined.reserve(max_bytes.min(super::CHUNK_BYTES));
+        loop {
+            let copied_bytes = self.buffered.len().min(max_bytes - joined.len());
+            joined.extend_from_slice(&self.buffered[..copied_bytes]);
+            if copied_bytes < self.buffered.len() {
+                self.partly_copied = Some(PartlyCopied { chunk: self.buffered.clone(), copied_bytes });
+            }
+            if joined.len() >= wanted || !self.refill()? {
+                break;
+            }
         }
         self.buffered = Bytes::from(joined);
         Ok(())
@@ -215,7 +249,7 @@ impl<F: ChunkStream> Source for BufferedSource<F> {
     fn skip(&mut self, count: u64) -> io::Result<u64> {
         let mut skipped = 0;
         while skipped < count {
-            if self.buffered.is_empty() {
+            if self.buffered.is_empty() && self.partly_copied.is_none() {
                 let unread = self.stream.skip(count - skipped)?;
                 if unread > 0 {
                     self.position = self.position.saturating_add(unread);
@@ -258,4 +292,42 @@ pub fn leading_zeros(bytes: &[u8]) -> usize {
     let blocks = bytes.chunks_exact(BLOCK.len()).take_while(|block| **block == BLOCK).count();
     let (zeros, rest) = bytes.split_at(blocks * BLOCK.len());
     zeros.len() + rest.iter().position(|byte| *byte != 0).unwrap_or(rest.len())
+}
+
+#[cfg(test)]
+mod tests {
+    use proptest::collection::vec;
+    use proptest::prelude::*;
+
+    use super::*;
+    use crate::source::SplitSource;
+
+    proptest! {
+        #[test]
+        fn peeking_across_chunks_shows_the_bytes_of_the_stream(
+            sizes in vec(1..60_usize, 1..4),
+            steps in vec((1..90_usize, 0..40_usize), 1..60),
+        ) {
+            let content: Vec<u8> = (0..=250).cycle().take(900).collect();
+            let mut source = SplitSource::split(content.clone(), &sizes);
+            let mut rest = &content[..];
+            for (wanted, skipped) in steps {
+                let peeked = source.peek(wanted).unwrap();
+                prop_assert!(peeked.len() >= wanted.min(rest.len()) && rest.starts_with(peeked));
+                let expected = skipped.min(rest.len());
+                prop_assert_eq!(source.skip(skipped as u64).unwrap(), expected as u64);
+                rest = &rest[expected..];
+            }
+        }
+    }
+
+    #[test]
+    fn the_bytes_after_a_border_are_not_copied() {
+        let content = Bytes::from(vec![0; 200]);
+        let mut source = SplitSource::split(content.clone(), &[100]);
+        source.skip(90).unwrap();
+        source.peek(30).unwrap();
+        source.skip(20).unwrap();
+        assert_eq!(source.peek(30).unwrap().as_ptr(), content[110..].as_ptr());
+    }
 }

@@ -60,7 +60,15 @@ impl<T: Send + 'static> ConsumerThread<T> {
     /// # Errors
     /// The system refused to start a thread.
     pub fn spawn(name: &str, consume: impl FnOnce(Receiver<Bytes>) -> T + Send + 'static) -> io::Result<Self> {
-        let (queue, chunks) = sync_channel(QUEUED_CHUNKS);
+        Self::with_queue(QUEUED_CHUNKS, name, consume)
+    }
+
+    pub(super) fn with_queue(
+        max_chunks: usize,
+        name: &str,
+        consume: impl FnOnce(Receiver<Bytes>) -> T + Send + 'static,
+    ) -> io::Result<Self> {
+        let (queue, chunks) = sync_channel(max_chunks);
         let thread = JoinedThread::spawn(name, move || consume(chunks))?;
         Ok(Self { queue, thread })
     }
