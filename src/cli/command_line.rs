@@ -36,7 +36,7 @@ pub(super) type CompleteArgs = Args<false>;
 pub(super) enum Command<const IS_LAZY: bool = true> {
     /// Check archives for damage and for missing files
     ///
-    /// veritar reads each archive once. It decrypts and decompresses the archive, and checks every checksum and header.
+    /// veritar reads every byte. It decrypts and decompresses each archive, and checks every checksum and header.
     /// It also checks the dumps and databases in the archive. If veritar recognises the product that made the backup,
     /// it also checks that all the files needed for a restore are there.
     ///

@@ -2,10 +2,10 @@
 
 use crc_fast::CrcAlgorithm;
 use md5::Md5;
-use sha1::Sha1;
 use sha2::{Digest as _, Sha224, Sha384, Sha512};
 use veritar_core::ChecksumAlgorithm;
 
+use crate::sha1::Sha1;
 use crate::sha256::Sha256;
 
 /// A set of checksum algorithms, stored as one bit for each.
@@ -104,7 +104,7 @@ impl State {
             }
             Self::Sha256(hasher) => hasher.finish().to_vec(),
             Self::Md5(hasher) => hasher.finalize().to_vec(),
-            Self::Sha1(hasher) => hasher.finalize().to_vec(),
+            Self::Sha1(hasher) => hasher.finish().to_vec(),
             Self::Sha224(hasher) => hasher.finalize().to_vec(),
             Self::Sha384(hasher) => hasher.finalize().to_vec(),
             Self::Sha512(hasher) => hasher.finalize().to_vec(),

@@ -46,6 +46,7 @@ mod parallel;
 mod path;
 pub mod platform;
 pub mod process;
+mod sha1;
 mod sha256;
 mod source;
 #[cfg(feature = "tls")]
@@ -57,13 +58,14 @@ pub use path::{
     ArchivePath, Child, StoredObject, absolute_spellings, file_version, hash_file_times, hash_file_times_if_exists,
     read_up_to,
 };
+pub use sha1::Sha1;
 pub use sha256::{LaneGain, Sha256};
 pub use source::{
     BackgroundFold, BufferPool, BufferedSource, CHUNK_BYTES, Chunk, ChunkSender, ChunkStream, ConsumerThread,
-    JoinedThread, MemorySource, Object, ObjectInfo, ObjectLock, ObjectLockMode, ObjectUrl, PooledBuffer, ReadAhead,
-    ReadAt, ReaderStream, STORE_WARNINGS, Scratch, SizedFile, Source, SourceReader, SplitSource, Upload, chunk_channel,
-    for_each_warm_piece, is_in_cold_storage, leading_zeros, modified_time, open_file, prefetch, touch_pages,
-    whole_content, zeros,
+    FileState, JoinedThread, MemorySource, Object, ObjectInfo, ObjectLock, ObjectLockMode, ObjectUrl, PooledBuffer,
+    ReadAhead, ReadAt, ReaderStream, STORE_WARNINGS, Scratch, SizedFile, Source, SourceReader, SplitSource, Upload,
+    chunk_channel, for_each_warm_piece, is_in_cold_storage, leading_zeros, modified_time, open_file, prefetch,
+    touch_pages, whole_content, zeros,
 };
 #[cfg(feature = "tls")]
 pub use tls::tls_provider;

@@ -2,10 +2,8 @@
 
 use rustls::crypto::CryptoProvider;
 
-/// Returns the provider based on *ring*. `Cargo.toml` chooses it for all dependencies, because aws-lc-rs would add a
-/// large C library.
+/// Returns the provider based on AWS-LC, which `Cargo.toml` chooses for all dependencies.
 #[must_use]
-#[expect(deprecated, reason = "deprecated only because it lacks post-quantum algorithms")]
 pub fn tls_provider() -> CryptoProvider {
-    rustls::crypto::ring::default_provider()
+    rustls::crypto::aws_lc_rs::default_provider()
 }

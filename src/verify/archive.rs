@@ -11,7 +11,9 @@ use std::time::UNIX_EPOCH;
 use veritar_archive::{Volume, VolumeLog, join_volumes};
 use veritar_core::{Finding, Location, SuffixRole, code, suffix_role};
 use veritar_envelope::{Format, LayerReport};
-use veritar_io::{ArchivePath, BufferedSource, Object, ObjectUrl, ReaderStream, Source, modified_time, open_file};
+use veritar_io::{
+    ArchivePath, BufferedSource, FileState, Object, ObjectUrl, ReaderStream, Source, modified_time, open_file,
+};
 
 use crate::backup_manifest::BackupManifest;
 use crate::compare::Record;
@@ -243,6 +245,14 @@ impl Archive {
         let location = self.location.clone().filter(ArchivePath::can_be_read_again)?;
         let (records, lists) = (self.records.clone(), Arc::clone(&self.lists));
         Some(move || Self::of(&location).sharing(&lists).compared_with(records.clone()))
+    }
+
+    /// Returns the state of the file, if the archive is one regular file.
+    pub(crate) fn file_state(&self) -> Option<FileState> {
+        match (&self.input, &self.location) {
+            (Input::Path(path), Some(_)) => FileState::at(path),
+            _ => None,
+        }
     }
 
     /// Returns the log of the volumes, if the archive consists of several.

@@ -27,6 +27,7 @@ use crate::outcome::{MemberCounts, Outcome, Secrets, Verdict, layers};
 use crate::records::FolderChecksums;
 use crate::relaxed::RelaxedChecks;
 use crate::result::{Contents, Verification};
+use crate::second_pass::SecondPass;
 use crate::settle::ReadOutcome;
 use crate::split::{SplitArchive, put_missing_parts_first};
 use crate::verifier::Verified;
@@ -44,6 +45,7 @@ pub(crate) struct ReadArchive {
     pub(crate) manifest: Option<String>,
     /// Whether the file has an SQLite write-ahead log next to it, and the changes in that log could not be applied.
     pub(crate) has_write_ahead_log: bool,
+    pub(crate) second_pass: Option<SecondPass>,
     /// The findings about sidecar files.
     pub(crate) sidecar_findings: Vec<Finding>,
     /// The message to report if the input is a directory and a program was writing to it.

@@ -90,6 +90,7 @@ mod repair;
 mod result;
 mod salvaging;
 mod search;
+mod second_pass;
 mod secret_members;
 mod settle;
 mod severity_overrides;

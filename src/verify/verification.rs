@@ -25,6 +25,7 @@ use crate::outcome::{Outcome, Verdict};
 use crate::reader::{ArchiveReader, GzipDecoding};
 use crate::relaxed::RelaxedChecks;
 use crate::result::Verification;
+use crate::second_pass::SecondPass;
 use crate::sidecars::add_members;
 use crate::survey::SurveyRequest;
 use crate::verifier::{Verified, Verifier};
@@ -75,6 +76,10 @@ pub(crate) fn read_with_sidecars(
         let sidecars = add_members(evaluator, &mut content, &path, options).map_err(input_error)?;
         archive.sidecar_findings = sidecars.findings;
         archive.has_write_ahead_log |= sidecars.has_unread_log;
+        // A sidecar file can be a checksum list, too.
+        if let Some(second_pass) = archive.second_pass.take() {
+            second_pass.run_if_needed(evaluator.files(), &options.read)?;
+        }
     }
     Ok(ReadArchive { location: Some(path), split, records, directories, ..archive })
 }
@@ -118,7 +123,9 @@ fn read_without_sidecars(
     let named_paths = std::mem::take(&mut archive.named_paths);
     let survey = std::mem::take(&mut archive.survey);
 
-    let reader = ArchiveReader::open_for(archive, &options.read, secrets, GzipDecoding::Parallel)?;
+    let file = if options.read.hashes.any() { None } else { archive.file_state() };
+    let mut reader = ArchiveReader::open_for(archive, &options.read, secrets, GzipDecoding::Parallel)?;
+    let second_pass = file.and_then(|file| Some(SecondPass { file, secrets: reader.offer_second_pass()? }));
     let mut read = read_opened(reader, options, secrets, manifest.as_ref(), survey, &named_paths, member_digests)?;
 
     if let Some(now) = options.read.now {
@@ -135,7 +142,7 @@ fn read_without_sidecars(
         }
     }
     let manifest = manifest.and_then(BackupManifest::into_name);
-    Ok(ReadArchive { file_name, modified, manifest, has_write_ahead_log, ..read })
+    Ok(ReadArchive { file_name, modified, manifest, has_write_ahead_log, second_pass, ..read })
 }
 
 /// Reads the members of an archive whose layers are open. `secrets` are for encrypted members.
@@ -256,5 +263,54 @@ impl Verdict {
         } else {
             Self::Pass
         }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use std::fs;
+    use std::path::Path;
+
+    use veritar_core::KnownSecrets;
+    use veritar_io::FileState;
+    use veritar_testkit::tarball::Tarball;
+
+    use super::*;
+
+    fn tar_with_list(name: &str, content: &[u8]) -> Vec<u8> {
+        let list = format!("{}  a\n", "1".repeat(64));
+        Tarball::default().file(name, content).file("SHA256SUMS", list.as_bytes()).end()
+    }
+
+    fn second_pass_after(change: impl FnOnce(&Path, &mut SecondPass)) -> Result<(), Error> {
+        let directory = tempfile::tempdir().unwrap();
+        let path = directory.path().join("backup.tar");
+        fs::write(&path, tar_with_list("a", b"old")).unwrap();
+        let mut options = VerifyOptions::default();
+        options.read.hashes = HashAlgorithms::NONE;
+
+        let secrets = &mut KnownSecrets::default();
+        let read = read_without_sidecars(Archive::at(&path), &options, secrets, MemberDigests::Discard)?;
+        let mut second_pass = read.second_pass.unwrap();
+        change(&path, &mut second_pass);
+        second_pass.run_if_needed(read.verified.unwrap().evaluator.unwrap().files(), &options.read)
+    }
+
+    #[test]
+    fn a_file_that_changes_between_the_passes_gets_no_verdict() {
+        second_pass_after(|_, _| {}).unwrap();
+
+        let replaced = second_pass_after(|path, _| {
+            let new = path.with_extension("new");
+            fs::write(&new, tar_with_list("a", b"new")).unwrap();
+            fs::rename(new, path).unwrap();
+        });
+        assert!(matches!(replaced, Err(Error::Input { .. })), "replaced");
+
+        let unnoticed = second_pass_after(|path, second_pass| {
+            fs::write(path, tar_with_list("b", b"old")).unwrap();
+            second_pass.file = FileState::at(path).unwrap();
+        });
+        assert!(matches!(unnoticed, Err(Error::Input { .. })), "changed, although the times are the same");
     }
 }

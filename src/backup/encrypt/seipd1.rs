@@ -23,9 +23,8 @@ use cfb_mode::Encryptor;
 use cipher::inout::InOutBuf;
 use cipher::{BlockModeEncrypt, KeyIvInit};
 use sequoia_openpgp::crypto::SessionKey;
-use sha1::{Digest as _, Sha1};
 use veritar_envelope::PacketWriter;
-use veritar_io::{BackgroundFold, BufferPool, PooledBuffer};
+use veritar_io::{BackgroundFold, BufferPool, PooledBuffer, Sha1};
 
 use super::error::{EncryptError, error_chain};
 
@@ -69,7 +68,7 @@ impl<W: Write> Seipd1Writer<W> {
         let mut encrypter = Encrypter {
             seipd: PacketWriter::new(out, SEIPD_TAG, PART_POWER),
             cfb,
-            hash: BackgroundFold::new(Sha1::new(), |hash, bytes| hash.update(bytes), "mdc", threads),
+            hash: BackgroundFold::new(Sha1::new(), Sha1::update, "mdc", threads),
             plaintext: pool.buffer(),
             pool,
             ciphertext: Vec::new(),
@@ -128,7 +127,9 @@ impl<W: Write> Encrypter<W> {
         let Self { mut seipd, cfb, mut hash, plaintext, mut ciphertext, .. } = self;
         let plaintext = plaintext.freeze();
         hash.push(plaintext.clone());
-        let mdc = hash.finish()?.chain_update(MDC_HEADER).finalize();
+        let mut hash = hash.finish()?;
+        hash.update(&MDC_HEADER);
+        let mdc = hash.finish();
 
         let last = [&plaintext, MDC_HEADER.as_slice(), &mdc].concat();
         ciphertext.resize(last.len(), 0);

@@ -209,10 +209,11 @@ pub(crate) fn run(args: &Verify, typed: &[OsString]) -> Result<Exit, CliError> {
     inputs.check_streams()?;
     let reports = Reports::new(&args.reports, &inputs)?;
     // Sidecar files, receipts and rules get the digests that they need in any case.
-    if args.checks.hash.is_none() && !reports.show_digests(is_single, args.verbose, args.reading.effort.quiet) {
+    let shows_digests = reports.show_digests(is_single, args.verbose, args.reading.effort.quiet);
+    if args.checks.hash.is_none() && !shows_digests {
         (options.read.hashes, options.read.archive_hashes) = (HashAlgorithms::NONE, HashAlgorithms::NONE);
-        survey.skips_secrets = true;
     }
+    survey.skips_secrets = !shows_digests;
     let records = GivenRecords::new(args.digest.as_deref(), &args.checksums)?;
     let mut secrets = Secrets::gather(&args.reading.keys, args.archives.iter().any(ArchivePath::is_standard_input))?;
     if is_single {

@@ -8,10 +8,9 @@ use std::{fmt, iter};
 use sequoia_openpgp::crypto::{Password, S2K};
 use sequoia_openpgp::parse::Parse as _;
 use sequoia_openpgp::policy::{S2KContext, StandardPolicy};
-use sha1::Sha1;
 use sha2::{Digest, Sha224, Sha384, Sha512};
 use veritar_core::{Secret, to_usize};
-use veritar_io::Sha256;
+use veritar_io::{Sha1, Sha256};
 use zeroize::Zeroizing;
 
 /// An iterated S2K that hashes fewer octets is weak; the default of gpg and sequoia is 65,011,712.
@@ -95,7 +94,7 @@ impl S2k {
         if let Parameters::Iterated { hash, salt, octets } = self.parameters {
             let s2k = IteratedS2k { salt, octets, passphrase: passphrase.reveal() };
             match hash {
-                2 => return Some(s2k.derive(key_bytes, Hash::of::<Sha1>())),
+                2 => return Some(s2k.derive(key_bytes, Hash::SHA1)),
                 8 => return Some(s2k.derive(key_bytes, Hash::SHA256)),
                 9 => return Some(s2k.derive(key_bytes, Hash::of::<Sha384>())),
                 10 => return Some(s2k.derive(key_bytes, Hash::of::<Sha512>())),
@@ -175,12 +174,24 @@ struct Hash {
 }
 
 impl Hash {
-    /// On a processor without SHA instructions, this implementation is faster than that of the `sha2` crate.
+    const SHA1: Self = Self {
+        output_bytes: 20,
+        compute: |pieces, output| {
+            let mut state = Sha1::new();
+            for piece in pieces {
+                state.update(piece);
+            }
+            output.copy_from_slice(&state.finish());
+        },
+    };
+
     const SHA256: Self = Self {
         output_bytes: 32,
         compute: |pieces, output| {
             let mut state = Sha256::new();
-            pieces.for_each(|piece| state.update(piece));
+            for piece in pieces {
+                state.update(piece);
+            }
             output.copy_from_slice(&state.finish());
         },
     };
@@ -190,7 +201,9 @@ impl Hash {
             output_bytes: <D as Digest>::output_size(),
             compute: |pieces, output| {
                 let mut state = D::new();
-                pieces.for_each(|piece| state.update(piece));
+                for piece in pieces {
+                    state.update(piece);
+                }
                 output.copy_from_slice(&state.finalize());
             },
         }

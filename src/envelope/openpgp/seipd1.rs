@@ -10,9 +10,8 @@
 use std::io;
 
 use bytes::Bytes;
-use sha1::{Digest as _, Sha1};
 use veritar_core::to_u64;
-use veritar_io::{BackgroundFold, BufferPool, ReadAhead, for_each_warm_piece};
+use veritar_io::{BackgroundFold, BufferPool, ReadAhead, Sha1};
 
 use super::cfb::{HEAD_BYTES, Segment, SegmentDecryptor, append, test_key};
 use super::cipher::MAX_BLOCK_BYTES;
@@ -125,8 +124,7 @@ struct PlaintextReader {
 
 impl PlaintextReader {
     fn new(segments: SegmentDecryptor, prefix_bytes: usize, context: &MessageContext) -> Self {
-        let update = |hash: &mut Sha1, bytes: &[u8]| for_each_warm_piece(bytes, |piece| hash.update(piece));
-        let hash = BackgroundFold::new(Sha1::new(), update, "mdc", context.threads);
+        let hash = BackgroundFold::new(Sha1::new(), Sha1::update, "mdc", context.threads);
         let (buffers, held_back) = (context.buffers.clone(), Vec::with_capacity(MDC_BYTES));
         Self { segments, buffers, held_back, prefix_left: prefix_bytes, hash }
     }
@@ -154,7 +152,9 @@ impl PlaintextReader {
         let Some((header, expected)) = self.held_back.split_first_chunk().filter(|(header, _)| is_mdc(header)) else {
             return Ok(if allow_missing_mdc { IntegrityCheck::Missing } else { IntegrityCheck::Failed });
         };
-        let actual = self.hash.finish()?.chain_update(header).finalize();
+        let mut hash = self.hash.finish()?;
+        hash.update(header);
+        let actual = hash.finish();
         // The hashes are compared in constant time.
         let difference = actual.iter().zip(expected).fold(0, |bits, (actual, expected)| bits | (actual ^ expected));
         let is_equal = expected.len() == actual.len() && difference == 0;

@@ -1,7 +1,7 @@
 //! Derives keys from a passphrase as `openssl enc` does.
 
+use aws_lc_rs::pbkdf2::{PBKDF2_HMAC_SHA1, PBKDF2_HMAC_SHA256, PBKDF2_HMAC_SHA384, PBKDF2_HMAC_SHA512, derive};
 use md5::Md5;
-use ring::pbkdf2::{PBKDF2_HMAC_SHA1, PBKDF2_HMAC_SHA256, PBKDF2_HMAC_SHA384, PBKDF2_HMAC_SHA512};
 use sha1::Sha1;
 use sha2::{Digest, Sha224, Sha256, Sha384, Sha512};
 use veritar_core::{AesMode, KeyDerivation, KeyDigest, OpensslOptions, Secret};
@@ -23,13 +23,13 @@ impl KeyMaterial {
             (KeyDigest::Sha256, None) => bytes_to_key::<Sha256>(secret, salt, out),
             (KeyDigest::Sha384, None) => bytes_to_key::<Sha384>(secret, salt, out),
             (KeyDigest::Sha512, None) => bytes_to_key::<Sha512>(secret, salt, out),
-            // ring is faster, but lacks these two digests.
+            // AWS-LC is faster, but lacks these two digests.
             (KeyDigest::Md5, Some(count)) => pbkdf2::pbkdf2_hmac::<Md5>(secret, salt, count.get(), out),
             (KeyDigest::Sha224, Some(count)) => pbkdf2::pbkdf2_hmac::<Sha224>(secret, salt, count.get(), out),
-            (KeyDigest::Sha1, Some(count)) => ring::pbkdf2::derive(PBKDF2_HMAC_SHA1, count, salt, secret, out),
-            (KeyDigest::Sha256, Some(count)) => ring::pbkdf2::derive(PBKDF2_HMAC_SHA256, count, salt, secret, out),
-            (KeyDigest::Sha384, Some(count)) => ring::pbkdf2::derive(PBKDF2_HMAC_SHA384, count, salt, secret, out),
-            (KeyDigest::Sha512, Some(count)) => ring::pbkdf2::derive(PBKDF2_HMAC_SHA512, count, salt, secret, out),
+            (KeyDigest::Sha1, Some(count)) => derive(PBKDF2_HMAC_SHA1, count, salt, secret, out),
+            (KeyDigest::Sha256, Some(count)) => derive(PBKDF2_HMAC_SHA256, count, salt, secret, out),
+            (KeyDigest::Sha384, Some(count)) => derive(PBKDF2_HMAC_SHA384, count, salt, secret, out),
+            (KeyDigest::Sha512, Some(count)) => derive(PBKDF2_HMAC_SHA512, count, salt, secret, out),
         }
         Self(material)
     }

@@ -2,7 +2,7 @@
 //!
 //! | work | with SHA instructions | without them |
 //! |---|---|---|
-//! | one stream | the assembly of `ring` | the same, which then uses AVX or SSSE3 |
+//! | one stream | the assembly of AWS-LC | the same, which then uses AVX or SSSE3 |
 //! | many messages of similar lengths | 16 AVX-512 [`lanes`], or else [`pairs`] | 16 AVX-512, 8 AVX2 or 4 NEON lanes |
 //! | other messages | pairs | one stream after another |
 
@@ -12,8 +12,8 @@ mod pairs;
 use std::cmp::Reverse;
 use std::fmt;
 
+use aws_lc_rs::digest::{Context, SHA256};
 use bytes::Bytes;
-use ring::digest::{Context, SHA256};
 
 use crate::source::for_each_warm_piece;
 

@@ -82,7 +82,7 @@ const LAGGING_BYTES: usize = 320 << 20;
 
 /// Metadata that shows whether a file was changed or replaced.
 #[derive(PartialEq, Eq, Debug, Clone)]
-struct FileState {
+pub struct FileState {
     bytes: u64,
     modified: (i64, i64),
     /// The time of the last change of content or attributes. Unlike the modification time, programs cannot set it.
@@ -93,6 +93,25 @@ struct FileState {
 }
 
 impl FileState {
+    /// Records the state of the file at `path`, if that is a regular file with content.
+    pub fn at(path: &Path) -> Option<Self> {
+        let metadata = std::fs::metadata(path).ok()?;
+        (metadata.is_file() && metadata.len() > 0).then(|| Self::of(&metadata, path))
+    }
+
+    /// Returns the path of the file.
+    pub fn path(&self) -> &Path {
+        &self.path
+    }
+
+    /// Checks that the path still leads to the same version of the same file.
+    ///
+    /// # Errors
+    /// The file was changed, replaced or removed.
+    pub fn check_path(&self) -> io::Result<()> {
+        self.compare(&std::fs::metadata(&self.path)?)
+    }
+
     fn of(metadata: &Metadata, path: &Path) -> Self {
         Self {
             bytes: metadata.len(),
@@ -105,7 +124,11 @@ impl FileState {
 
     /// Fails if the file was changed or replaced after this state was recorded.
     fn check_unchanged(&self, file: &File) -> io::Result<()> {
-        let now = Self::of(&file.metadata()?, &self.path);
+        self.compare(&file.metadata()?)
+    }
+
+    fn compare(&self, metadata: &Metadata) -> io::Result<()> {
+        let now = Self::of(metadata, &self.path);
         if now.bytes < self.bytes {
             let message = format!(
                 "the file was truncated from {} to {} bytes while it was read; verify it again after it has been \

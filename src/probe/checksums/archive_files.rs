@@ -7,7 +7,7 @@ use std::collections::HashMap;
 
 use veritar_core::{ChecksumAlgorithm, Entry, EntryKind, Limits, known_size, parent_path, to_usize};
 
-use super::{BackupPart, EarlyFile, FileContent, FileTable, resolve};
+use super::{BackupPart, EarlyFile, FileContent, FileRow, FileTable, UnhashedFile, resolve};
 use crate::evidence::Evidence;
 use crate::result::ProbeResult;
 
@@ -28,6 +28,7 @@ pub struct ArchiveFiles {
     skipped: u64,
     max_bytes: usize,
     is_full: bool,
+    has_list: bool,
     /// The other archives of the same PostgreSQL backup that are in the same directory, each by its
     /// [`BackupPart::stem`]. This is `None` if the other archives are unknown.
     sibling_archives: Option<Vec<String>>,
@@ -61,15 +62,50 @@ impl ArchiveFiles {
         self.enforce_limit();
     }
 
-    /// Adds a complete file, together with its SHA-256.
-    pub fn add_early_file(&mut self, file: &EarlyFile, sha256: &[u8; 32]) {
-        if !self.is_full {
-            let crc32c = file.crc32c.to_le_bytes();
-            let digests =
-                [(ChecksumAlgorithm::Crc32c, crc32c.as_slice()), (ChecksumAlgorithm::Sha256, sha256.as_slice())];
-            self.members.add(&file.path, known_size(file.size), file.offset, digests);
-            self.enforce_limit();
+    /// Adds a complete file without its digests, unless there are too many. `path` must be normalised.
+    ///
+    /// The space for the digests is reserved at once. The limits therefore apply to the same files, whether the digests
+    /// arrive soon, late or never.
+    pub fn add_early_file(&mut self, path: &[u8], size: u64, offset: u64) -> Option<FileRow> {
+        if self.is_full {
+            return None;
         }
+        let index = self.members.add_unhashed(path, known_size(size), offset);
+        self.enforce_limit();
+        Some(FileRow(index))
+    }
+
+    /// Stores the digests of an early file.
+    pub fn set_digests(&mut self, file: &EarlyFile, sha256: &[u8; 32]) {
+        if let Some(FileRow(index)) = file.row {
+            self.members.set_digests(index, file.crc32c, sha256);
+        }
+    }
+
+    /// Notes the checksum lists in the result of a probe.
+    pub fn note_lists(&mut self, result: &ProbeResult) {
+        for evidence in &result.evidence {
+            if let Evidence::Checksums(list) = evidence {
+                self.has_list |= !list.algorithms.is_empty();
+            }
+        }
+    }
+
+    /// Whether a list with checksums has turned up.
+    pub fn has_list(&self) -> bool {
+        self.has_list
+    }
+
+    /// Whether a checksum list may need digests that have not been computed.
+    pub fn lacks_needed_digests(&self) -> bool {
+        self.has_list && self.unhashed_after(None).is_some()
+    }
+
+    /// Returns the next early file that has no digests, in the order of the archive.
+    pub fn unhashed_after(&self, previous: Option<FileRow>) -> Option<UnhashedFile<'_>> {
+        let start = previous.map_or(0, |FileRow(index)| index.saturating_add(1));
+        let (index, file) = self.members.next_unhashed(start)?;
+        Some(UnhashedFile { row: FileRow(index), offset: file.offset, path: file.path, size: file.size })
     }
 
     /// Adds a member whose content is not compared, such as a link, a directory, or an inner archive that is treated as

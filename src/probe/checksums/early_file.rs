@@ -6,22 +6,38 @@
 use crate::crc32c;
 
 /// A file whose CRC-32C is being computed.
-#[derive(Debug)]
+#[derive(Debug, Default)]
 pub struct EarlyFile {
-    pub(super) path: Vec<u8>,
-    pub(super) size: u64,
-    pub(super) offset: u64,
+    /// The place of the file in the table. An incomplete file has none.
+    pub row: Option<FileRow>,
     pub(super) crc32c: u32,
 }
 
+/// The position of a file in [`ArchiveFiles`](super::ArchiveFiles).
+#[derive(Debug, Clone, Copy)]
+pub struct FileRow(pub(super) usize);
+
 impl EarlyFile {
-    /// Begins the member at `offset`. `path` must be normalised.
-    pub fn new(path: Vec<u8>, size: u64, offset: u64) -> Self {
-        Self { path, size, offset, crc32c: 0 }
+    /// Begins a file that is already in the table.
+    pub fn at(row: FileRow) -> Self {
+        Self { row: Some(row), crc32c: 0 }
     }
 
     /// Takes the next piece of the content.
     pub fn update(&mut self, bytes: &[u8]) {
         self.crc32c = crc32c::append(self.crc32c, bytes);
     }
+}
+
+/// A recorded file that has no digests yet.
+#[derive(Debug, Clone, Copy)]
+pub struct UnhashedFile<'t> {
+    /// The place of the file in the table.
+    pub row: FileRow,
+    /// The offset of its member.
+    pub offset: u64,
+    /// Its normalised path.
+    pub path: &'t [u8],
+    /// Its size, if the header states it.
+    pub size: Option<u64>,
 }

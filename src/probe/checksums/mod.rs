@@ -32,7 +32,7 @@ pub(crate) use backup_manifest::parse_lsn;
 pub(crate) use comparison::Faults;
 pub use comparison::{ChecksumComparison, ChecksumReport};
 pub(crate) use disk::{Disk, inside, joined, path_suffixes};
-pub use early_file::EarlyFile;
+pub use early_file::{EarlyFile, FileRow, UnhashedFile};
 pub use incidental::{IncidentalLists, is_named_like_list};
 pub use list::BackupPart;
 pub(crate) use list::KIND;

@@ -24,9 +24,13 @@ struct Row {
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 enum RowKind {
     File,
+    /// A regular file with reserved space for its digests.
+    Unhashed,
     HardLink,
     Symlink,
-    Other { mode: u32 },
+    Other {
+        mode: u32,
+    },
 }
 
 /// A file of a [`FileTable`].
@@ -83,6 +87,34 @@ impl FileTable {
         self.rows.push(Row { path_end, end: self.bytes.len(), size, offset, kind: RowKind::File });
     }
 
+    /// Adds a file whose CRC-32C and SHA-256 may follow later. Returns its index.
+    pub(super) fn add_unhashed(&mut self, path: &[u8], size: Option<u64>, offset: u64) -> usize {
+        let index = self.rows.len();
+        self.add(path, size, offset, [(ChecksumAlgorithm::Crc32c, &[0; 4][..]), (ChecksumAlgorithm::Sha256, &[0; 32])]);
+        if let Some(row) = self.rows.last_mut() {
+            row.kind = RowKind::Unhashed;
+        }
+        index
+    }
+
+    /// Completes a file that [`Self::add_unhashed`] has added.
+    pub(super) fn set_digests(&mut self, index: usize, crc32c: u32, sha256: &[u8; 32]) {
+        let Some(row) = self.rows.get_mut(index) else { return };
+        let Some(digests) = self.bytes.get_mut(row.path_end..row.end) else { return };
+        if let Some(([_, first @ ..], [_, second @ ..])) = digests.split_first_chunk_mut::<5>() {
+            *first = crc32c.to_le_bytes();
+            second.copy_from_slice(sha256);
+            row.kind = RowKind::File;
+        }
+    }
+
+    /// Returns the first file without digests whose index is at least `start`, together with that index.
+    pub(super) fn next_unhashed(&self, start: usize) -> Option<(usize, File<'_>)> {
+        let (index, row) = self.rows.iter().enumerate().skip(start).find(|(_, row)| row.kind == RowKind::Unhashed)?;
+        let previous = index.checked_sub(1).and_then(|previous| self.rows.get(previous));
+        Some((index, self.file(row, previous.map_or(0, |previous| previous.end))))
+    }
+
     /// Adds a member without content of its own. `target` is the path that a link leads to, if it is in the archive.
     pub fn add_other(&mut self, path: &[u8], entry: &Entry<'_>, target: Option<&[u8]>) {
         let (kind, target) = match (entry.kind, target) {
@@ -99,20 +131,23 @@ impl FileTable {
     /// All files, in the order they were added.
     pub fn iter(&self) -> impl Iterator<Item = File<'_>> {
         let starts = std::iter::once(0).chain(self.rows.iter().map(|row| row.end));
-        self.rows.iter().zip(starts).map(|(row, start)| {
-            let rest = self.bytes.get(row.path_end..row.end).unwrap_or_default();
-            File {
-                path: self.bytes.get(start..row.path_end).unwrap_or_default(),
-                size: row.size,
-                offset: row.offset,
-                content: match row.kind {
-                    RowKind::File => FileContent::Digests(PackedDigests(rest)),
-                    RowKind::HardLink => FileContent::HardLink(rest),
-                    RowKind::Symlink => FileContent::Symlink(rest),
-                    RowKind::Other { mode } => FileContent::Nothing { mode },
-                },
-            }
-        })
+        self.rows.iter().zip(starts).map(|(row, start)| self.file(row, start))
+    }
+
+    fn file(&self, row: &Row, start: usize) -> File<'_> {
+        let rest = self.bytes.get(row.path_end..row.end).unwrap_or_default();
+        File {
+            path: self.bytes.get(start..row.path_end).unwrap_or_default(),
+            size: row.size,
+            offset: row.offset,
+            content: match row.kind {
+                RowKind::File => FileContent::Digests(PackedDigests(rest)),
+                RowKind::Unhashed => FileContent::Digests(PackedDigests(&[])),
+                RowKind::HardLink => FileContent::HardLink(rest),
+                RowKind::Symlink => FileContent::Symlink(rest),
+                RowKind::Other { mode } => FileContent::Nothing { mode },
+            },
+        }
     }
 
     /// The number of files.

@@ -15,9 +15,9 @@
 mod manifest;
 mod name;
 
-use sha1::{Digest as _, Sha1};
 use veritar_core::code::{self, Severity};
 use veritar_core::{base_name, hex};
+use veritar_io::Sha1;
 
 use crate::evidence::{Definition, Evidence, Reference};
 use crate::kind::{DecodedContent, Probe, ProbeInput, ProbeKind};
@@ -292,7 +292,7 @@ impl Probe for DuplicityProbe {
             }
             Some(file) => {
                 if let (FileRole::Volume(number), Some(sha1)) = (file.role, self.sha1.take()) {
-                    let name = name_with_digest(file, number, &hex(&sha1.finalize()));
+                    let name = name_with_digest(file, number, &hex(&sha1.finish()));
                     result.evidence.push(Evidence::Definition(definition(&name)));
                     result.evidence.extend(enable_references_below(&hashed_name(file, number)));
                 }

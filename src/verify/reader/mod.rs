@@ -20,7 +20,8 @@ use veritar_archive::{
 };
 use veritar_core::code::{self, Severity};
 use veritar_core::{
-    Budget, CappedFindings, Depth, Finding, Limits, Location, Secret, SecretProvider, UsedSecret, sort_by_location,
+    Budget, CappedFindings, Depth, Finding, KnownSecrets, Limits, Location, Secret, SecretProvider, UsedSecret,
+    sort_by_location,
 };
 use veritar_envelope::{
     Format, Layer, LayerStack, SalvagedArchive, Undone, Unwrapped, find_headers, open_in_parallel, open_layers,
@@ -118,6 +119,8 @@ pub struct ArchiveReader {
     list_target: Option<Arc<dyn ListTarget>>,
     /// The secrets that have opened the layers. They protect the list.
     used_secrets: Vec<UsedSecret>,
+    given_secrets: KnownSecrets,
+    expects_second_pass: bool,
     zip_passwords: Vec<Secret>,
     is_named_like_encrypted: bool,
 }
@@ -213,7 +216,14 @@ impl ArchiveReader {
         let (source, digests) = hash_source(source, hasher, options.threads);
         options.progress.open(&digests, total_bytes);
 
-        let mut checked_secrets = CheckedSecrets { secrets, archive: &name, data_key, error: None, used: Vec::new() };
+        let mut checked_secrets = CheckedSecrets {
+            secrets,
+            archive: &name,
+            data_key,
+            error: None,
+            used: Vec::new(),
+            given: KnownSecrets::default(),
+        };
         // A budget limits the total work for a file, including all archives inside it. An inner archive already has
         // a share of the budget of its outer archive. Any other archive gets a new budget.
         let limits = match options.limits.budget().is_set() {
@@ -235,7 +245,7 @@ impl ArchiveReader {
         if let Some(error) = checked_secrets.error {
             return Err(Error::Secret(error));
         }
-        let used_secrets = checked_secrets.used;
+        let (used_secrets, given_secrets) = (checked_secrets.used, checked_secrets.given);
 
         let input_error = |error| Error::Input { archive: name.clone(), error };
         let mut salvaged = None;
@@ -281,6 +291,8 @@ impl ArchiveReader {
             unknown_content: None,
             list_target,
             used_secrets,
+            given_secrets,
+            expects_second_pass: false,
             zip_passwords: Vec::new(),
             is_named_like_encrypted: is_named_like_encrypted(file_name.as_deref()),
         })
@@ -427,6 +439,19 @@ impl ArchiveReader {
         let is_whole_file = matches!(self.kind, ContentKind::File(file) if file != SingleFile::EtcdSnapshot);
         let is_plain = self.formats().is_empty() && !self.salvage;
         (is_whole_file && is_plain && self.hashes | hashes == self.hashes).then(|| self.digests.clone())
+    }
+
+    /// Offers to [read the archive again](crate::second_pass). If that is worthwhile, returns the secrets for it.
+    pub(crate) fn offer_second_pass(&mut self) -> Option<KnownSecrets> {
+        // These decoders are much slower than hashing, so there is little to gain and much to repeat.
+        let is_slow = |format: &Format| matches!(format, Format::Xz | Format::Bzip2 | Format::Lzip | Format::Compress);
+        self.expects_second_pass =
+            self.kind == ContentKind::Tar && !self.salvage && !self.formats().iter().any(is_slow);
+        self.expects_second_pass.then(|| std::mem::take(&mut self.given_secrets))
+    }
+
+    pub(crate) fn expects_second_pass(&self) -> bool {
+        self.expects_second_pass
     }
 
     /// Whether there is a tar to walk.

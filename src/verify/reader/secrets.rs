@@ -2,7 +2,7 @@
 
 use std::io;
 
-use veritar_core::{Secret, SecretProvider, UsedSecret};
+use veritar_core::{KnownSecrets, Secret, SecretProvider, UsedSecret};
 use veritar_io::ArchivePath;
 
 /// Wraps a secret provider and stores its errors, so that they are not mistaken for errors in reading the archive.
@@ -15,6 +15,8 @@ pub(super) struct CheckedSecrets<'a> {
     pub(super) error: Option<io::Error>,
     /// The secrets that have opened a layer.
     pub(super) used: Vec<UsedSecret>,
+    /// All secrets that the provider has returned.
+    pub(super) given: KnownSecrets,
 }
 
 impl CheckedSecrets<'_> {
@@ -31,17 +33,23 @@ impl CheckedSecrets<'_> {
 impl SecretProvider for CheckedSecrets<'_> {
     fn passphrases(&mut self) -> io::Result<Vec<Secret>> {
         let answer = self.secrets.passphrases_for(self.archive);
-        self.check(answer)
+        let passphrases = self.check(answer)?;
+        self.given.passphrases.extend_from_slice(&passphrases);
+        Ok(passphrases)
     }
 
     fn another_passphrase(&mut self, _: &str) -> io::Result<Option<Secret>> {
         let answer = self.secrets.another_passphrase(self.archive);
-        self.check(answer)
+        let passphrase = self.check(answer)?;
+        self.given.passphrases.extend(passphrase.clone());
+        Ok(passphrase)
     }
 
     fn secret_keys(&mut self) -> io::Result<Vec<Secret>> {
         let answer = self.secrets.secret_keys();
-        self.check(answer)
+        let keys = self.check(answer)?;
+        self.given.secret_keys.clone_from(&keys);
+        Ok(keys)
     }
 
     fn data_key_file(&mut self) -> io::Result<Option<Vec<u8>>> {

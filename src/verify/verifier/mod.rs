@@ -7,6 +7,7 @@
 //! a layer or manifest of an image in a container registry.
 
 mod contents;
+mod early_files;
 mod selection;
 mod stated_digest;
 
@@ -20,7 +21,7 @@ use veritar_core::{
 };
 use veritar_history::document::{Blob, RegistryBlobs};
 use veritar_io::{Chunk, LaneGain, touch_pages};
-use veritar_probe::{DigestScope, EarlyFile, Evidence, ProbeInput, ProbeResult, ProbeRunner};
+use veritar_probe::{DigestScope, Evidence, ProbeInput, ProbeResult, ProbeRunner};
 use veritar_rule::{ProbeRequest, RuleEvaluator};
 
 use crate::backup_manifest::BackupManifest;
@@ -39,6 +40,7 @@ use crate::registry::BlobLister;
 use crate::secret_members::SecretMembers;
 use crate::survey::{Survey, SurveyRequest};
 use contents::MemberPlace;
+use early_files::{EarlyFiles, Pass};
 use stated_digest::digest_fault;
 
 pub(crate) use selection::{ListComparison, SelectionVerifier};
@@ -110,8 +112,8 @@ pub(crate) struct Verifier<'s> {
     /// Probe results in the order of the archive. If a member still waits for its digest, the results of all later
     /// members wait behind it.
     pending: VecDeque<ProbedMember>,
-    /// The files that wait for their SHA-256 in place of a probe result, in the order of the archive.
-    early_files: VecDeque<EarlyFile>,
+    early_files: EarlyFiles,
+    early_pass: Pass,
     /// Whether the current member belongs to a second archive after the end-of-archive marker. Such a member is read,
     /// because every byte must be read, but it is not checked.
     is_after_end: bool,
@@ -210,7 +212,8 @@ impl<'s> Verifier<'s> {
             checked_offset: 0,
             current: CurrentMember::default(),
             pending: VecDeque::new(),
-            early_files: VecDeque::new(),
+            early_files: EarlyFiles::default(),
+            early_pass: if reader.expects_second_pass() { Pass::Second } else { Pass::First },
             is_after_end: false,
             is_size_unknown: false,
         }
@@ -368,10 +371,7 @@ impl<'s> Verifier<'s> {
             Waiting::Nothing => {}
             Waiting::ProbeResults => self.complete_probe_results(digests),
             Waiting::EarlyFile => {
-                // An incomplete member has no digest.
-                if let (Some(file), Some(sha256)) = (self.early_files.pop_front(), digests.and_then(|all| all.sha256)) {
-                    self.evaluator.add_early_file(&file, &sha256);
-                }
+                self.early_files.add_digest(digests.and_then(|all| all.sha256), self.evaluator.files())
             }
         }
     }
@@ -474,9 +474,10 @@ impl Sink for Verifier<'_> {
         let blob = self.blobs.as_mut().and_then(|blobs| blobs.begin(entry));
         let is_early_file = self.evaluator.is_only_precaution(&requests) && !self.probes.expects_checksums();
         if is_early_file && let Some(size) = size {
-            self.early_files.push_back(EarlyFile::new(normalized(entry.path).into_owned(), size, entry.offset));
-            self.current.waiting = Waiting::EarlyFile;
-            self.begin_hashing(entry, blob, Some(DigestScope::WholeContent));
+            let pass = if blob.is_some() || self.evaluator.files().has_list() { Pass::First } else { self.early_pass };
+            self.early_files.begin(entry, size, pass);
+            self.current.waiting = if pass == Pass::First { Waiting::EarlyFile } else { Waiting::Nothing };
+            self.begin_hashing(entry, blob, (pass == Pass::First).then_some(DigestScope::WholeContent));
             return MemberAction::Read;
         }
         if !requests.is_empty() {
@@ -515,9 +516,7 @@ impl Sink for Verifier<'_> {
             changes.add_data(&chunk.bytes);
         }
         self.probes.data(&chunk.bytes);
-        if let (Waiting::EarlyFile, Some(file)) = (self.current.waiting, self.early_files.back_mut()) {
-            file.update(&chunk.bytes);
-        }
+        self.early_files.data(&chunk.bytes);
         self.content_check.data(&chunk.bytes);
         if let Some(blobs) = &mut self.blobs {
             blobs.data(&chunk.bytes);
@@ -568,6 +567,7 @@ impl Sink for Verifier<'_> {
         if let Some(survey) = &mut self.survey {
             survey.end();
         }
+        self.early_files.end(is_complete, self.evaluator.files());
         self.end_content_check(is_complete);
         if let Some(blobs) = &mut self.blobs {
             blobs.end(is_complete);
@@ -578,6 +578,7 @@ impl Sink for Verifier<'_> {
         if needs_digest || !requests.is_empty() {
             let results: Vec<_> = requests.into_iter().zip(self.probes.end(is_complete)).collect();
             for (_, result) in &results {
+                self.evaluator.files().note_lists(result);
                 self.facts.census.add_probed(&path, result);
                 self.purposes.hollow.add_probed(result);
                 if let Some(file) = self.single_file {

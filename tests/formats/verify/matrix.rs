@@ -20,7 +20,7 @@ use veritar_testkit::damage::{self, Damaged, Marks};
 use veritar_testkit::openpgp::{Chunks, Message};
 use veritar_testkit::products::{mke, pack};
 use veritar_testkit::{gzip, passphrase};
-use veritar_verify::{Archive, Outcome, Verdict, verify, verify_inside};
+use veritar_verify::{Archive, Outcome, Verdict, verify_inside};
 
 /// The identity that opens the backup which age has encrypted.
 pub(super) const IDENTITY_FILE: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/tests/data/parts/age/identity");
@@ -367,7 +367,7 @@ pub(super) fn all_secrets() -> KnownSecrets {
 }
 
 fn verify_with_all_secrets(path: &Path) -> Outcome {
-    verify(Archive::at(path), &options(1), &mut all_secrets()).unwrap()
+    super::second_pass::verify_both_ways(path, &mut all_secrets())
 }
 
 fn codes(outcome: &Outcome) -> BTreeSet<&'static str> {

@@ -18,6 +18,7 @@ pub mod parity;
 pub mod places;
 mod repair;
 pub mod same_verdict;
+mod second_pass;
 mod several_products;
 mod failed_jobs;
 mod split;

@@ -1,0 +1,126 @@
+//! Hashes the members that precede a checksum list, by reading the start of the archive again.
+//!
+//! Few archives have a list, so hashing their members in case one follows is mostly wasted. If nothing else needs the
+//! digests and the archive is a regular file, the first pass therefore only records the paths and sizes.
+//!
+//! The second pass stops after the last such member, so it authenticates no layer. It relies on the first pass for
+//! that, and checks that both have seen the same file: its inode, size and times must be unchanged, and each member
+//! must have the same offset, path and size. Otherwise, there is no verdict.
+
+use std::collections::VecDeque;
+use std::io;
+use std::ops::ControlFlow;
+use std::sync::Arc;
+
+use veritar_archive::{MemberAction, Sink, WorkerPool};
+use veritar_core::{Entry, KnownSecrets, normalized};
+use veritar_io::{ArchivePath, Chunk, FileState};
+use veritar_probe::{ArchiveFiles, EarlyFile, FileRow};
+
+use crate::archive::Archive;
+use crate::digest::{Digests, HashAlgorithms, HashedContent, HashingPanicked, MemberHasher};
+use crate::error::Error;
+use crate::options::ReadOptions;
+use crate::reader::{ArchiveReader, GzipDecoding};
+
+/// An archive that can be read again.
+pub(crate) struct SecondPass {
+    /// The state of the file before the first pass.
+    pub(crate) file: FileState,
+    /// The secrets that the first pass has received, so that nobody is asked twice.
+    pub(crate) secrets: KnownSecrets,
+}
+
+impl SecondPass {
+    /// Computes the digests that `files` lacks, if the archive has a checksum list.
+    pub(crate) fn run_if_needed(mut self, files: &mut ArchiveFiles, options: &ReadOptions) -> Result<(), Error> {
+        if !files.lacks_needed_digests() {
+            return Ok(());
+        }
+        let path = ArchivePath::from(self.file.path());
+        let input_error = |error| Error::Input { archive: path.name(), error };
+        self.file.check_path().map_err(input_error)?;
+
+        let options = ReadOptions { archive_hashes: HashAlgorithms::NONE, progress: Arc::default(), ..options.clone() };
+        let archive = Archive::of_file(&path);
+        let reader = ArchiveReader::open_for(archive, &options, &mut self.secrets, GzipDecoding::Parallel)?;
+        let mut hasher = MemberHasher::new(HashAlgorithms::SHA256, WorkerPool::new(options.threads));
+        if reader.has_mapped_members() {
+            hasher.expect_mapped_content();
+        }
+        let sink = EarlyFileHasher { files, hasher, waiting: VecDeque::new(), latest: None, next_offset: 0 };
+        reader.walk(sink)?.into_unverified().finish()?;
+
+        self.file.check_path().map_err(input_error)?;
+        if files.lacks_needed_digests() {
+            let message = "the file had other members when it was read a second time; verify it again";
+            return Err(input_error(io::Error::other(message)));
+        }
+        Ok(())
+    }
+}
+
+/// The sink of the second pass.
+struct EarlyFileHasher<'f> {
+    files: &'f mut ArchiveFiles,
+    hasher: MemberHasher<()>,
+    /// The files that wait for their SHA-256, in the order of the archive.
+    waiting: VecDeque<EarlyFile>,
+    /// The last file that has been found again.
+    latest: Option<FileRow>,
+    /// No member before this offset is needed.
+    next_offset: u64,
+}
+
+impl EarlyFileHasher<'_> {
+    fn add_digests(&mut self, digests: Option<Digests>) {
+        if let (Some(file), Some(sha256)) = (self.waiting.pop_front(), digests.and_then(|all| all.sha256)) {
+            self.files.set_digests(&file, &sha256);
+        }
+    }
+
+    fn finish(mut self) -> Result<(), HashingPanicked> {
+        while let Some(((), digests)) = self.hasher.wait()? {
+            self.add_digests(digests);
+        }
+        Ok(())
+    }
+}
+
+impl Sink for EarlyFileHasher<'_> {
+    fn entry(&mut self, entry: &Entry<'_>) -> MemberAction {
+        if entry.offset < self.next_offset {
+            return MemberAction::Skip;
+        }
+        let Some(wanted) = self.files.unhashed_after(self.latest) else { return MemberAction::Stop };
+        self.next_offset = wanted.offset;
+        let Some(size) = entry.content_bytes() else { return MemberAction::Skip };
+        if entry.offset < wanted.offset {
+            return MemberAction::Skip;
+        }
+        if entry.offset > wanted.offset || *normalized(entry.path) != *wanted.path || Some(size) != wanted.size {
+            return MemberAction::Stop;
+        }
+
+        self.latest = Some(wanted.row);
+        self.waiting.push_back(EarlyFile::at(wanted.row));
+        self.hasher.begin((), 0, Some(HashedContent::new(size)));
+        while let Some(((), digests)) = self.hasher.ready() {
+            self.add_digests(digests);
+        }
+        MemberAction::Read
+    }
+
+    fn data(&mut self, chunk: &Chunk) -> ControlFlow<()> {
+        if let Some(file) = self.waiting.back_mut() {
+            self.hasher.data(&chunk.bytes);
+            file.update(&chunk.bytes);
+        }
+        ControlFlow::Continue(())
+    }
+
+    fn end(&mut self, is_complete: bool) -> ControlFlow<()> {
+        self.hasher.end(is_complete);
+        ControlFlow::Continue(())
+    }
+}
