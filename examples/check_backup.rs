@@ -10,7 +10,7 @@ use std::io::{self, Write};
 use std::path::Path;
 use std::process::ExitCode;
 
-use veritar::{KnownSecrets, RuleSelection, Secret, Verdict, VerifyOptions};
+use veritar::{KnownSecrets, Secret, Verdict, VerifyOptions};
 
 fn main() -> Result<ExitCode, Box<dyn Error>> {
     let archive = std::env::args_os().nth(1).ok_or("usage: check_backup ARCHIVE")?;
@@ -26,11 +26,7 @@ pub(crate) fn check(archive: &Path, out: &mut impl Write) -> Result<Verdict, Box
         secrets.passphrases.push(Secret::new(passphrase.as_bytes().to_vec()));
     }
 
-    // This is the counterpart of `--allow-unknown`. If no rules match, the last rule set applies, and the set "none"
-    // only checks for damage.
-    let mut options = VerifyOptions { selection: RuleSelection::AutoOrLast, ..VerifyOptions::default() };
-    let fallback = options.rules.iter().find(|set| set.id() == "none").cloned();
-    options.rules.extend(fallback);
+    let options = VerifyOptions::default().allow_unknown();
 
     // Damage is part of the outcome. An error means that the file could not be read.
     let outcome = veritar::verify(archive, &options, &mut secrets)?;

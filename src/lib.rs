@@ -1,9 +1,10 @@
 //! Verifies that a backup archive is intact, authentic and complete enough to restore from.
 //!
-//! The library has four entry points:
+//! The library has five entry points:
 //!
 //! - [`verify()`] reads an archive through all its layers and returns the [`Outcome`] with the verdict, findings and
-//!   digests.
+//!   digests. [`verify_with_report()`] can also write the JSON report of the command.
+//! - [`audit()`] says whether the series and clusters in a directory can be restored, and how.
 //! - [`extract()`] writes the members to a directory, which appears only if the archive is intact.
 //! - [`read_members()`] passes each member of an archive to a closure, with a reader for its content.
 //!   [`member_digests()`] hashes the members, and [`walk()`] passes all details to your own [`Sink`].
@@ -26,7 +27,11 @@
 //! ```
 //!
 //! Like the command, [`verify()`] also reads the sidecar files of an archive, and accepts a backup that is a directory.
-//! Put passphrases into [`KnownSecrets`]. The directory `examples` has two complete programs.
+//! Put passphrases into [`KnownSecrets`]. An ordinary tar, which no rules match, only passes with
+//! [`VerifyOptions::allow_unknown`]. The directory `examples` has three complete programs.
+//!
+//! The library emits debug events through the crate `tracing`. Their targets begin with `veritar`, and they contain no
+//! secrets. That does not hold for the events of its dependencies.
 //!
 //! # Damaged archives
 //!
@@ -44,11 +49,12 @@
 //! | feature | adds |
 //! |---|---|
 //! | `cli` | the command line of the `veritar` program |
-//! | `backup` | backups of Swarm, UCP / MKE and DTR / MSR, with their TLS client |
+//! | `audit` | [`audit()`] and its types |
+//! | `backup` | the feature `audit`, and internal parts of the program |
 //! | `object-store` | [`Archive::at_url`]: archives in S3, Google Cloud Storage and Azure, and on web servers |
 //!
-//! All features are on by default, and none changes a verdict. The crate is not in a registry yet. To use
-//! only the library, write `veritar = { path = "../veritar", default-features = false }`.
+//! All features are on by default, and none changes a verdict. The crate is not in a registry yet. To use only the
+//! library, write `veritar = { path = "../veritar", default-features = false, features = ["audit"] }`.
 
 #[cfg(feature = "cli")]
 #[doc(hidden)]
@@ -56,6 +62,9 @@ pub mod cli;
 
 #[doc(inline)]
 pub use veritar_archive::{MemberAction, Segment, Sink, WalkSummary, tar};
+#[cfg(feature = "audit")]
+#[doc(inline)]
+pub use veritar_audit::library::{Audit, AuditOptions, AuditSubject, ClusterPart, Readiness, RestoreStep, audit};
 #[doc(inline)]
 pub use veritar_core::code::{Code, OnError, Severity};
 #[doc(inline)]
@@ -69,6 +78,8 @@ pub use veritar_envelope::{Format, Integrity, LayerReport, TrustPolicy};
 pub use veritar_history::document::RegistryBlobs;
 #[doc(inline)]
 pub use veritar_io::{Chunk, Object, ObjectInfo, ObjectLock, ObjectLockMode, ObjectUrl, Source, Upload};
+#[doc(inline)]
+pub use veritar_report::{Report, verify_with_report};
 #[doc(inline)]
 pub use veritar_rule::{
     AppliedRuleSet, Coverage, CoverageStatus, RuleErrors, RuleProblem, RuleSelection, RuleSet, parse_rules,

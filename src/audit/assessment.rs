@@ -84,6 +84,7 @@ pub(crate) fn audit_with(
 ) -> Audit {
     let censuses = &|index| details.census(index);
     let all_series = AllSeries::new(records, observed, options, censuses);
+    all_series.log();
     let (mut clusters, mut unassigned) = crate::cluster::clusters(records, options, all_series.not_clusters());
     let series = all_series.audit(!clusters.is_empty(), details);
 

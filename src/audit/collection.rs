@@ -263,6 +263,7 @@ impl<'a> BackupCollection<'a> {
                 }
             }
             if needed.is_subset(&read) {
+                all_series.log();
                 return (chains, records);
             }
 

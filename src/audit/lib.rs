@@ -22,6 +22,7 @@
 //! | `cluster` | [`BackupSet`] | Checks that the backups of a cluster fit together. |
 //! | `ordinary` | [`SeriesAudit`], [`Series`] | Checks the series that belong to no cluster. |
 //! | `results` | [`Results`], [`Catalog`] | Stores verdicts, the history of each path, and the members of archives. |
+//! | [`library`] | [`library::audit`] | Is the released interface. |
 //! | `render` | [`write_audit`], [`audit_document`] | Writes an audit as text and as JSON. |
 //!
 //! # Example
@@ -64,6 +65,7 @@ mod collection;
 mod details;
 mod error;
 mod expectations;
+pub mod library;
 mod losses;
 mod members;
 mod observations;
@@ -79,6 +81,7 @@ mod render;
 mod required;
 mod results;
 mod stated_checks;
+mod verification;
 
 pub use alarms::{CompanionDumps, is_alarming};
 pub use assessment::{Audit, audit};
@@ -87,7 +90,7 @@ pub use collection::{AuditSources, AuditedBackups, BackupCollection, MemberLists
 pub use error::AuditError;
 pub use expectations::SeriesExpectations;
 pub use members::HeldLists;
-pub use options::{AuditOptions, SeriesOptions};
+pub use options::{AuditOptions, SeriesOptions, options_to_repeat};
 pub use ordinary::{Draft, NewestChain, Series, SeriesAudit, include_failed_backups};
 pub use packed::{PackedRecord, PackedRecords, summarize};
 pub use part::is_named_like_cluster_backup;
@@ -100,5 +103,6 @@ pub use render::{
 };
 pub use results::{Catalog, CatalogEntry, JOB_FILES, OverviewSettings, Partition, ReadSettings, Results, Role, Start};
 pub use stated_checks::StatedChecks;
+pub use verification::{may_change_on_retry, record_attempt, survey_for_steps};
 pub use veritar_history::cluster::{AuditedArchive, PartKind};
 pub use veritar_steps::{ClusterRestore, DtrPorts, RestoreTarget, Step, UserOptions, flaws, severity_options};

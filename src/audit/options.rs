@@ -7,7 +7,7 @@ use veritar_core::code::{Code, Severity};
 use veritar_history::cluster::PartKind;
 use veritar_history::{Grouping, ItemChoices, SeriesTable};
 use veritar_steps::UserOptions;
-use veritar_verify::SeverityOverrides;
+use veritar_verify::{SeverityOverrides, VerifyOptions};
 
 /// The requirements that an audit checks.
 #[derive(Debug, Clone)]
@@ -70,6 +70,17 @@ impl AuditOptions {
         }
     }
 
+    /// Returns the default options for archives that are verified with `verifying`.
+    pub fn for_verification(verifying: &VerifyOptions) -> Self {
+        let time = verifying.read.effective_restore_time().and_then(|time| Timestamp::from_second(time).ok());
+        let mut options = Self::at(time.unwrap_or_else(Timestamp::now));
+        options.fail_on_warning = verifying.fail_on_warning;
+        options.severities = verifying.severities.clone();
+        options.lowered = verifying.lowered_codes();
+        options.series.repeated = options_to_repeat(verifying);
+        options
+    }
+
     /// Returns the options with the severities of a table.
     pub(crate) fn for_series(&self, table: Option<&SeriesTable>) -> Cow<'_, Self> {
         let Some(table) = table.filter(|table| !table.severities.is_empty()) else { return Cow::Borrowed(self) };
@@ -82,6 +93,16 @@ impl AuditOptions {
     /// Whether the user has said that the backups are those of a cluster.
     pub(crate) fn requires_cluster(&self) -> bool {
         !self.parts.is_empty() || !self.clusters.is_empty()
+    }
+}
+
+/// Returns those settings of a verification that the restore steps can repeat without knowing the command line.
+pub fn options_to_repeat(verifying: &VerifyOptions) -> UserOptions {
+    let codes = verifying.severities.settings().iter().map(|(code, _)| *code);
+    UserOptions {
+        openssl: verifying.read.limits.openssl_options(),
+        lowered: codes.filter(|code| verifying.severities.get(code) < Some(Severity::Error)).collect(),
+        ..UserOptions::default()
     }
 }
 

@@ -1,11 +1,14 @@
 //! Defines the verdict of an audit, and repeats the findings of archives that explain it.
 
+use std::fmt;
+
 use veritar_core::code::{self, OnError, Severity};
 use veritar_core::{Finding, Location};
 use veritar_history::document;
 
-/// The verdict on one or several sets or series.
+/// The verdict on one or several clusters or series. A worse verdict compares as greater.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash)]
+#[non_exhaustive]
 pub enum Readiness {
     /// The data can be restored, as far as its backups can show.
     Ready,
@@ -34,6 +37,12 @@ impl Readiness {
             _ => Self::Ready,
         };
         findings.iter().map(of_finding).max().unwrap_or(Self::Ready)
+    }
+}
+
+impl fmt::Display for Readiness {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.pad(self.as_str())
     }
 }
 

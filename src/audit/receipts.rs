@@ -143,6 +143,9 @@ pub fn in_series<'a>(
     let series = grouping.series(&files, Timestamp::now());
     let members = |series: BackupSeries| {
         let name = if series.is_declared { series.key } else { series.key.replace('#', "*") };
+        for backup in &series.backups {
+            grouping.log_membership(&files[backup.index], &name, series.is_declared);
+        }
         series.backups.into_iter().filter_map(|backup| member(backup, &name)).collect()
     };
     series.into_iter().map(members).collect()

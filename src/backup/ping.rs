@@ -16,6 +16,7 @@ use std::sync::atomic::AtomicBool;
 use std::time::Duration;
 
 use rustls::pki_types::ServerName;
+use tracing::debug;
 use veritar_core::percent_encoded;
 use zeroize::Zeroizing;
 
@@ -126,6 +127,7 @@ impl PingUrl {
                 return Err(describe(&failure.reason));
             }
             attempt += 1;
+            debug!("the ping has failed, and is retried (attempt {attempt} of {ATTEMPTS})");
             std::thread::sleep(RETRY_INTERVAL);
         }
     }

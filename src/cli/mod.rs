@@ -36,7 +36,7 @@ use commands::{
     restore, restore_script, rules, schema, series, show, status, unlock_swarm, verify,
 };
 use terminal::exit::{CliError, Exit};
-use terminal::{core_dumps, output};
+use terminal::{core_dumps, log, output};
 
 /// Runs the program with `arguments`, the first of which is its own name. This also disables core dumps for the
 /// process.
@@ -46,11 +46,11 @@ pub fn run(arguments: impl IntoIterator<Item = OsString>) -> ExitCode {
     let typed = match TypedArgs::<Args>::parse(arguments.clone()) {
         Ok(typed) => typed,
         Err(error) => {
-            let error = typing_errors::without_secrets(error);
+            let mut error = typing_errors::without_secrets(error);
             if error.use_stderr() {
                 backup::notify_of_invalid_command_line(&arguments, &error);
+                error = typing_errors::with_suggestion(error, &arguments, &command());
             }
-            let error = typing_errors::with_suggestion(error, &arguments);
             // Help and version go to standard output and are not errors.
             let code = if error.use_stderr() { Exit::Usage } else { Exit::Pass };
             let _ = error.print();
@@ -58,6 +58,7 @@ pub fn run(arguments: impl IntoIterator<Item = OsString>) -> ExitCode {
         }
     };
     output::choose_colour(typed.args.global.color);
+    log::start();
     let _ = STORE_WARNINGS.set(output::print_warning);
     let checked = typed.args.command.inputs().check_streams();
     let result = checked.and_then(|()| with_settings(typed)).and_then(|args| run_command(args, &arguments));

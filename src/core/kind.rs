@@ -100,6 +100,8 @@ pub struct Precedence {
     /// The errors that decide the verdict come first. A passphrase would not help with a truncated archive.
     is_inconclusive: bool,
     kind: FindingKind,
+    /// A missing member comes before its consequences, such as a certificate without a key.
+    names_missing_member: Reverse<bool>,
 }
 
 impl Precedence {
@@ -107,7 +109,12 @@ impl Precedence {
     #[must_use]
     pub fn new(code: &Code, severity: Severity, kind: FindingKind) -> Self {
         let is_inconclusive = severity == Severity::Error && code.on_error == OnError::Inconclusive;
-        Self { severity: Reverse(severity), is_inconclusive, kind }
+        Self {
+            severity: Reverse(severity),
+            is_inconclusive,
+            kind,
+            names_missing_member: Reverse(*code == code::RULE_MISSING),
+        }
     }
 }
 

@@ -68,8 +68,14 @@ impl<T> ContentResults<T> {
             let checked = self.databases.add(tag, path, offset, &result);
             return self.add_databases(checked);
         }
+        // Portainer and other programs use the same file format as etcd.
+        let is_by_other_program = result.facts().iter().any(|(name, value)| name == "writer" && value != "etcd");
+        let name = match file {
+            Some(SingleFile::EtcdSnapshot) if is_by_other_program => Some("bbolt database"),
+            file => file.map(SingleFile::name),
+        };
         let (path, faults) = (clipped_path(path).to_vec(), result.faults().to_vec());
-        self.add_member(FaultyMember { tag: Some(tag), path, offset, faults, incomplete }, file);
+        self.add_member(FaultyMember { tag: Some(tag), path, offset, faults, incomplete }, name);
     }
 
     fn add_databases(&mut self, checked: Vec<TaggedMember<T>>) {
@@ -78,15 +84,15 @@ impl<T> ContentResults<T> {
             let faults = member.result.faults().iter().filter(|fault| is_damage(fault)).cloned().collect();
             let (path, offset) = (member.path, member.offset);
             let member = FaultyMember { tag: Some(tag), path, offset, faults, incomplete: Vec::new() };
-            self.add_member(member, Some(SingleFile::Sqlite));
+            self.add_member(member, Some(SingleFile::Sqlite.name()));
         }
     }
 
-    /// Keeps a member if it has faults. Otherwise, counts it as an intact database or dump of the kind `file`.
-    fn add_member(&mut self, member: FaultyMember<T>, file: Option<SingleFile>) {
+    /// Keeps a member if it has faults. Otherwise, counts it as an intact database or dump of this `kind`.
+    fn add_member(&mut self, member: FaultyMember<T>, kind: Option<&'static str>) {
         if member.all_faults().next().is_none() {
-            if let Some(file) = file {
-                let count = self.complete.entry(file.name()).or_default();
+            if let Some(kind) = kind {
+                let count = self.complete.entry(kind).or_default();
                 *count = count.saturating_add(1);
             }
         } else if self.faulty.len() < MAX_MEMBERS {

@@ -21,7 +21,7 @@ use std::time::{Duration, Instant};
 
 use veritar_core::escaped_short;
 use veritar_io::platform;
-use veritar_io::process::{find_executables, isolated};
+use veritar_io::process::{SpawnLogged as _, find_executables, isolated};
 
 use super::work_dir::WorkDir;
 
@@ -112,7 +112,7 @@ impl<'a> Sandbox<'a> {
                 .stdin(Stdio::piped())
                 .stdout(File::create(work.join("setup"))?)
                 .stderr(File::options().append(true).open(work.join("setup"))?)
-                .spawn()
+                .spawn_logged()
         };
         let mut process = prepare().map_err(|error| format!("the sandbox could not be started: {error}"))?;
         let control = process.stdin.take();

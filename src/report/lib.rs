@@ -46,6 +46,7 @@ mod html;
 mod json;
 mod junit;
 mod layers;
+mod library;
 mod lines;
 mod listing;
 mod overview;
@@ -76,6 +77,7 @@ pub use json::{
 };
 pub use junit::write_junit;
 pub use layers::write_layers;
+pub use library::{Report, verify_with_report};
 pub use lines::{write_archive_lines, write_step_for_unknown, write_summary_line};
 pub use listing::{
     ArchiveFile, DecodedNames, FileLocator, FilePosition, Listed, ListedMemberResult, Lister, ListingColumns,

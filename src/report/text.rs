@@ -506,7 +506,7 @@ pub fn explain_finding(out: &mut dyn TextWriter, finding: &Finding, location: &s
 }
 
 pub(crate) fn write_location(out: &mut dyn TextWriter, location: &str) -> io::Result<()> {
-    if location.is_empty() { Ok(()) } else { writeln!(out, "{}{location}", label("at")) }
+    if location.is_empty() { Ok(()) } else { out.prose(&label("at"), location) }
 }
 
 pub(crate) fn write_explanation(out: &mut dyn TextWriter, finding: &Finding) -> io::Result<()> {

@@ -105,6 +105,10 @@ impl ReadArchive {
         };
         let mut relaxed_checks = RelaxedChecks::new(options);
         let mut ungraded = self.take_findings(&verified, &mut evaluation, options);
+        if self.read_outcome.is_directory {
+            // The files of a directory have no order.
+            ungraded.retain(|finding| finding.code != &code::POSTGRES_ORDER);
+        }
         let content_bytes = self.read_outcome.summary.map(|summary| summary.counts.payload_bytes);
         if verified.facts.may_be_smaller(&structure, content_bytes)
             && !applied.iter().any(|set| set.limits_size_ratio())
@@ -267,8 +271,9 @@ impl ReadArchive {
             return None;
         }
         // If no rule set applies, the archive is not known to be a backup. If members are encrypted, the secret may be
-        // meant for them.
-        if rules.rule_sets.is_empty() || verified.has_encrypted_members {
+        // meant for them. Rules decline a backup whose format is unreadable, which may be the product's own encryption.
+        let is_declined = rules.findings.iter().any(|finding| finding.code == &code::RULE_DECLINED);
+        if rules.rule_sets.is_empty() || verified.has_encrypted_members || is_declined {
             return None;
         }
         self.read_outcome.unused_secret()

@@ -6,6 +6,7 @@
 
 use std::sync::Arc;
 
+use tracing::debug;
 use veritar_core::{ArchiveCondition, SecretProvider};
 
 use crate::archive::Archive;
@@ -55,7 +56,9 @@ pub fn verify_with_facts(
     options: &VerifyOptions,
     secrets: &mut dyn SecretProvider,
 ) -> Result<Verification, Error> {
-    let read = read_with_sidecars(archive.into(), options, secrets, MemberDigests::Discard)?;
+    let archive = archive.into();
+    debug!("{}: verifying", archive.name());
+    let read = read_with_sidecars(archive, options, secrets, MemberDigests::Discard)?;
     Ok(conclude_with_advice(read, options))
 }
 
@@ -101,6 +104,7 @@ pub(crate) fn read_inside(
     secrets: &mut dyn SecretProvider,
     read: impl FnOnce(Archive, &mut dyn SecretProvider) -> Result<ReadArchive, Error>,
 ) -> Result<Vec<Verification>, Error> {
+    debug!("{}: verifying", archive.name());
     let archive = if inside.is_empty() { archive } else { archive.with_sidecars(&options.read)? };
     // Only the outermost archive is a file with a location. The loop below takes the location in its first iteration,
     // which leaves `None` for the inner archives.
@@ -167,5 +171,17 @@ fn conclude_with_advice(mut read: ReadArchive, options: &VerifyOptions) -> Verif
     if let Some(location) = location {
         crate::recovery::add_finding(&mut verification.outcome, &location, &records, &directories, options);
     }
+    log_result(&verification);
     verification
+}
+
+/// The reasons quote only rule files. Roots and captured values come from the archive, so they are left out.
+fn log_result(Outcome { source, rules, verdict, bytes, .. }: &Outcome) {
+    for set in rules {
+        debug!("{source}: the rule set `{}` applies: {}", set.id, set.why);
+    }
+    if rules.is_empty() {
+        debug!("{source}: no rule set applies");
+    }
+    debug!("{source}: read {bytes} bytes, and the verdict is {verdict}");
 }

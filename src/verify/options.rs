@@ -6,7 +6,7 @@ use std::time::{SystemTime, UNIX_EPOCH};
 
 use veritar_core::Limits;
 use veritar_envelope::TrustPolicy;
-use veritar_rule::{RuleSelection, RuleSet, built_in_rules, candidate_rules};
+use veritar_rule::{ARCHIVE_ONLY, RuleSelection, RuleSet, built_in_rules, candidate_rules, find_built_in};
 
 use crate::compare::members::PathFilter;
 use crate::digest::{ArchiveDigests, HashAlgorithms};
@@ -87,6 +87,20 @@ pub struct VerifyOptions {
 }
 
 impl VerifyOptions {
+    /// Accepts an intact archive that no rules match, as `--allow-unknown` does. Without this, its verdict is
+    /// inconclusive.
+    ///
+    /// Call it after you have added your own [`rules`](Self::rules). It only has an effect with
+    /// [`RuleSelection::Auto`], because the other selections always apply a rule set.
+    #[must_use]
+    pub fn allow_unknown(mut self) -> Self {
+        if self.selection == RuleSelection::Auto {
+            self.rules.extend(find_built_in(ARCHIVE_ONLY).cloned());
+            self.selection = RuleSelection::AutoOrLast;
+        }
+        self
+    }
+
     /// Returns all rule sets on which the verdict can depend.
     #[doc(hidden)]
     pub fn candidate_rules(&self) -> Vec<Arc<RuleSet>> {

@@ -16,7 +16,7 @@ use veritar_core::code::{self, Code, OnError, Severity};
 use veritar_core::{Budget, Depth, Entry, Finding, KnownSecrets, Limits, SecretProvider};
 use veritar_envelope::{ArchiveFit, Effort, Layer, SalvageContext, Salvaged};
 use veritar_io::{MemorySource, Source, whole_content};
-use veritar_rule::{ARCHIVE_ONLY, RuleSelection, find_built_in};
+use veritar_rule::ARCHIVE_ONLY;
 
 use crate::archive::Archive;
 use crate::digest::HashAlgorithms;
@@ -154,8 +154,7 @@ pub fn errors_in_file(
     read: &ReadOptions,
     secrets: &mut dyn SecretProvider,
 ) -> Result<Verification, Error> {
-    let mut options = VerifyOptions { selection: RuleSelection::AutoOrLast, ..VerifyOptions::default() };
-    options.rules.extend(find_built_in(ARCHIVE_ONLY).cloned());
+    let mut options = VerifyOptions::default().allow_unknown();
     options.read = ReadOptions { hashes: options.read.hashes, ..read.clone() };
     let mut outcome = verify_without_advice(file, &options, secrets)?;
     outcome.findings.retain(|finding| finding.severity == Severity::Error);

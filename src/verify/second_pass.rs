@@ -12,6 +12,7 @@ use std::io;
 use std::ops::ControlFlow;
 use std::sync::Arc;
 
+use tracing::debug;
 use veritar_archive::{MemberAction, Sink, WorkerPool};
 use veritar_core::{Entry, KnownSecrets, normalized};
 use veritar_io::{ArchivePath, Chunk, FileState};
@@ -38,6 +39,7 @@ impl SecondPass {
             return Ok(());
         }
         let path = ArchivePath::from(self.file.path());
+        debug!("{path}: read again, because its checksum list needs the digests of earlier members");
         let input_error = |error| Error::Input { archive: path.name(), error };
         self.file.check_path().map_err(input_error)?;
 

@@ -116,7 +116,7 @@ fn forged_archives_are_not_searched() {
     let path = folder.path().join("forged.tar.gpg");
     fs::write(&path, forged).unwrap();
     let (code, out, error) = run(&["find", "--passphrase-file", &passphrase(), "**", path.to_str().unwrap()]);
-    assert_eq!((code, &*out), (1, "found in none of 1 archive\ncould not be read: 1\n"));
+    assert_eq!((code, &*out), (1, "nothing was searched\ncould not be read: 1\n"));
     assert!(error.contains("openpgp/"), "{error}");
 }
 

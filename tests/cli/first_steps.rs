@@ -66,3 +66,22 @@ fn an_emptied_path_does_not_replace_its_last_backup() {
     assert_ne!(shell.run(backup).0, 0);
     shell.ok("tar -tf to/*.zst other/site/e");
 }
+
+#[test]
+fn tips_only_recommend_options_that_the_command_has() {
+    let shell = Shell::new("");
+    shell.fails("veritar verify a.tar --json", 2, &["--format json"]);
+    shell.fails("veritar audit . --require key.pem", 2, &["require = [", "--print-config"]);
+    shell.fails("veritar status . --passphrase-file pw", 2, &["needs no passphrase"]);
+    assert!(!shell.run("veritar cat a.tar --json").2.contains("--format"));
+}
+
+#[test]
+fn a_missing_member_comes_before_its_consequences() {
+    let verify = format!("veritar verify {}", support::at("bad/ucp-without-key.tar.gz"));
+    let report = Shell::new("").fails(&verify, 1, &[]);
+    let first_error = report.lines().find(|line| line.starts_with("error["));
+    for line in [first_error, report.lines().last()] {
+        assert!(line.unwrap().contains("key.pem is missing"), "{report}");
+    }
+}

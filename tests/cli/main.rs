@@ -20,6 +20,8 @@ mod find;
 mod first_steps;
 mod help;
 mod job;
+mod library;
+mod log;
 mod many;
 mod names;
 mod needed_digests;

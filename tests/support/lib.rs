@@ -38,15 +38,12 @@ pub mod subprocess;
 use std::io::Write as _;
 use std::path::{Path, PathBuf};
 use std::process::{Output, Stdio};
-use std::sync::Arc;
 
 use rustix::fs::{Gid, Uid};
 use rustix::thread::{set_thread_groups, set_thread_res_gid, set_thread_res_uid};
 use tempfile::TempDir;
 use veritar_core::{KnownSecrets, Secret};
 use veritar_io::{MemorySource, Source, SplitSource};
-use veritar_rule::RuleSelection;
-use veritar_rule::{ARCHIVE_ONLY, find_built_in};
 use veritar_verify::{Archive, HashAlgorithms, Outcome, ReadOptions, VerifyOptions, verify};
 
 use self::launch::tool;
@@ -197,7 +194,5 @@ pub fn run_with_paths(name: &str, arguments: &str, paths: &[(&str, &Path)]) -> O
 
 /// The options of `--allow-unknown`.
 pub fn allowing_unknown() -> VerifyOptions {
-    let mut options = VerifyOptions { selection: RuleSelection::AutoOrLast, ..options(1) };
-    options.rules.push(Arc::clone(find_built_in(ARCHIVE_ONLY).unwrap()));
-    options
+    options(1).allow_unknown()
 }

@@ -6,6 +6,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use jiff::{SignedDuration, Timestamp};
+use tracing::debug;
 use veritar_core::base_name_str;
 use veritar_history::document::ArchiveRecord;
 use veritar_history::{
@@ -101,9 +102,27 @@ pub(super) struct Group<'a> {
     pub(super) whole_name: Option<String>,
     /// Whether `--max-age` does not apply, because another job has a newer backup of the same data.
     pub(super) follows_own_schedule: bool,
+    /// The paths that only their content has added to the series.
+    pub(super) joined_paths: BTreeSet<&'a str>,
 }
 
 impl<'a> Group<'a> {
+    /// Logs why each file is in this series. The name of a database is content, so only the whole series is named.
+    pub(super) fn log(&self, grouping: &Grouping) {
+        let name = self.series_name();
+        for member in &self.members {
+            let path = member.file.path();
+            if self.joined_paths.contains(path) {
+                debug!("{path}: in the series {name}, because its files or its label continue that series");
+            } else {
+                grouping.log_membership(&member.file.describe(), name, self.is_declared);
+            }
+            if self.whole_name.is_some() {
+                debug!("{path}: only compared with the backups that have the same scope or database");
+            }
+        }
+    }
+
     pub(super) fn records(&self) -> impl Iterator<Item = (usize, &'a ArchiveRecord)> {
         self.members.iter().filter_map(|member| match member.file {
             File::Verified(index, record) => Some((index, record)),

@@ -49,6 +49,7 @@ pub(super) fn divide(group: Group<'_>) -> Vec<Group<'_>> {
             omissions => (format!("{} (without {omissions})", group.name), format!("{}-{digits}", group.label)),
         };
         groups.push(Group {
+            joined_paths: Default::default(),
             name,
             label,
             members,

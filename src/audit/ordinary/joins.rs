@@ -138,6 +138,7 @@ impl<'a> Host<'a> {
             self.is_numbered = true;
             self.group.name = with_wildcards(&self.group.name, &other.name);
         }
+        self.group.joined_paths.extend(other.members.iter().map(|member| member.file.path()));
         self.group.members.extend(other.members);
         self.group.members.sort_by_key(Member::end);
     }

@@ -46,6 +46,7 @@ pub(crate) use unread::may_be_backup;
 use std::collections::{BTreeMap, BTreeSet};
 
 use jiff::{SignedDuration, Timestamp};
+use tracing::Level;
 use veritar_core::Finding;
 use veritar_core::code::{self, Severity};
 use veritar_history::cluster::AuditedArchive as _;
@@ -341,6 +342,14 @@ impl<'a> AllSeries<'a> {
         let groups = self.groups.iter().map(|(group, _)| group);
         let continued = groups.filter(|group| group.records().last().is_some_and(|(_, newest)| !newest.is_cold));
         continued.flat_map(Group::records).filter(|(_, record)| record.is_cold).map(|(index, _)| index).collect()
+    }
+
+    pub(crate) fn log(&self) {
+        if tracing::enabled!(Level::DEBUG) {
+            for (group, _) in &self.groups {
+                group.log(&self.options.grouping);
+            }
+        }
     }
 
     pub(crate) fn not_clusters(&self) -> &BTreeSet<usize> {

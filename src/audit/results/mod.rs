@@ -34,6 +34,7 @@ use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
 use jiff::{SignedDuration, Timestamp};
 use serde::{Deserialize, Serialize};
+use tracing::debug;
 use veritar_core::{code, hex};
 use veritar_history::SeriesTables;
 use veritar_history::cluster::AuditedArchive as _;
@@ -230,6 +231,7 @@ impl Results {
             Presence::New | Presence::Unknown => self.stored(archive, &version)?,
         };
 
+        self.log_decision(archive, &stored);
         let has_no_entry = matches!(stored, Stored::Nothing);
         if let Stored::Current(entry) | Stored::Outdated(_, Some(entry)) = &stored
             && !matches!(&stored, Stored::Current(entry) if self.is_settled(entry))
@@ -282,6 +284,17 @@ impl Results {
             intact,
         };
         self.claim(archive, entry, has_no_entry)
+    }
+
+    fn log_decision(&self, archive: &ArchivePath, stored: &Stored) {
+        match stored {
+            Stored::Nothing => debug!("{archive}: it has no stored result"),
+            Stored::Outdated(reason, _) => debug!("{archive}: read again: {reason}"),
+            Stored::Current(entry) => match self.why_unsettled(entry) {
+                Some(reason) => debug!("{archive}: read again: {reason}"),
+                None => debug!("{archive}: its stored result of {:.0} applies", entry.time),
+            },
+        }
     }
 
     /// Adds the report in an entry to the history, unless it is already there. Returns false if that fails.
@@ -412,13 +425,17 @@ impl Results {
 
     /// Returns whether an entry is final, so that its archive need not be verified again now.
     fn is_settled(&self, entry: &ResultEntry) -> bool {
+        self.why_unsettled(entry).is_none()
+    }
+
+    fn why_unsettled(&self, entry: &ResultEntry) -> Option<&'static str> {
         let Some(archive) = &entry.archive else {
             // The verification never finished. That is final once the archive has been given up.
-            return entry.attempts >= MAX_ATTEMPTS;
+            return (entry.attempts < MAX_ATTEMPTS).then_some("an earlier verification has not finished");
         };
         let lacks_watched = archive.profile().is_some_and(|profile| !profile.essentials.has_watched(&self.watched));
         if lacks_watched && self.role != Role::Merge {
-            return false;
+            return Some("its result lacks a watched item");
         }
         let is_encrypted = archive.secrets.as_ref().is_some_and(|secrets| secrets.encrypted);
         // A recent result of a shared audit is reused even if it would otherwise be verified again.
@@ -427,13 +444,14 @@ impl Results {
         let verdict = if archive.lacks_only_rules() { Overall::Pass } else { archive.verdict };
         let has_unread_sidecar = archive.findings.iter().any(|finding| finding.code == code::SOURCE_NOT_COMPARED.id);
         match verdict {
-            Overall::Pass if has_unread_sidecar => is_of_this_audit,
-            // If the passphrase may have changed, an earlier pass does not show that it still opens the archive.
-            Overall::Pass if is_encrypted && self.has_changing_secret => is_of_this_audit,
-            Overall::Pass => true,
             // Another machine may be able to read the archive, so only the merging run accepts a read error.
-            Overall::Error => is_of_this_audit && self.role == Role::Merge,
-            Overall::Fail | Overall::Inconclusive => is_of_this_audit,
+            Overall::Error if !is_of_this_audit || self.role != Role::Merge => Some("it could not be read"),
+            _ if is_of_this_audit => None,
+            Overall::Pass if has_unread_sidecar => Some("a sidecar file was not compared"),
+            // An earlier pass does not show that today's passphrase opens the archive.
+            Overall::Pass if is_encrypted && self.has_changing_secret => Some("the passphrase may have changed"),
+            Overall::Pass => None,
+            Overall::Fail | Overall::Inconclusive | Overall::Error => Some("it did not pass"),
         }
     }
 

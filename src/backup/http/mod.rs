@@ -25,6 +25,7 @@ use std::time::{Duration, Instant};
 
 use rustls::pki_types::ServerName;
 use rustls::{ClientConfig, ClientConnection, StreamOwned};
+use tracing::debug;
 use zeroize::Zeroizing;
 
 use error::Interrupt;
@@ -70,7 +71,7 @@ pub(crate) struct Response {
 impl Client {
     /// Sends a complete request, and reads the response.
     pub(crate) fn send(&self, request: &Zeroizing<Vec<u8>>) -> Result<Response, RequestError> {
-        self.exchange(request, read_response)
+        self.exchange(request, read_response).inspect(|response| self.log_status(response.status))
     }
 
     /// Sends a complete request, and returns the status code and the body. If the body is truncated or too long, an
@@ -79,8 +80,13 @@ impl Client {
         self.exchange(request, |stream| {
             let mut reader = ResponseReader::new(stream);
             let head = final_head(&mut reader)?;
+            self.log_status(head.status);
             Ok((head.status, reader.body(&head.body_length).unwrap_or_default()))
         })
+    }
+
+    fn log_status(&self, status: u16) {
+        debug!("{} has answered with status {status}", self.origin);
     }
 
     /// Connects, sends `request`, and calls `read` to read the response.
@@ -89,6 +95,7 @@ impl Client {
         request: &Zeroizing<Vec<u8>>,
         read: impl FnOnce(&mut dyn Read) -> Result<T, RequestFailure>,
     ) -> Result<T, RequestError> {
+        debug!("sending a request to {}", self.origin);
         let deadline = Instant::now() + self.timeouts.request;
         let not_sent = |cause| RequestError { cause, was_sent: false };
         let socket = self.connect().map_err(not_sent)?;

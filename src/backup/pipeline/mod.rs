@@ -30,6 +30,7 @@ use std::path::PathBuf;
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
+use tracing::debug;
 use veritar_core::{SecretProvider, code, escaped_path};
 use veritar_history::document::{Receipt, VerifiedBytes, named_series};
 use veritar_verify::{ParityLayout, Verdict, Verification};
@@ -210,6 +211,7 @@ fn lock_and_inspect(
 ) -> Result<InspectedBackup, BackupError> {
     options.encoding.check()?;
     options.check_mounted()?;
+    debug!("opening and locking the target");
     let directory = lock(options, context)?;
     let inspection = inspect(product, options, context)?;
     receipt.add_inspection(&inspection);
@@ -522,6 +524,7 @@ fn publish(
     }
     result.finish_receipt(context);
 
+    debug!("{}: syncing, and publishing in the series {}", result.receipt.archive, result.receipt.family);
     let read_back = if options.read_back { ReadBack::Digests } else { ReadBack::No };
     match archive.publish(written.clone(), &result.receipt.to_stored_json(&written), read_back) {
         Ok(published) => {

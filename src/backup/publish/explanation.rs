@@ -1,5 +1,6 @@
 //! Says why each archive is kept beyond the retention policy, and which option of `veritar series` lets it go.
 
+use tracing::debug;
 use veritar_core::counted;
 use veritar_history::document::{KeptArchive, Receipt};
 use veritar_history::{Loss, SizeChange};
@@ -13,6 +14,21 @@ use super::witness::is_just_before;
 const MAX_NAMED_LOSSES: usize = 3;
 
 impl DeletionPlan<'_> {
+    /// Writes each decision to the debug log. Lost items are not named, because they are content.
+    pub(super) fn log(&self) {
+        for (receipt, reasons) in &self.kept {
+            let reasons: Vec<&str> = reasons.iter().map(|reason| reason.as_str()).collect();
+            debug!("{}: kept: {}", receipt.archive, reasons.join(", "));
+        }
+        for stored in &self.suspect {
+            debug!("{}: kept: it differs from its receipt, or cannot be read", stored.receipt.archive);
+        }
+        for deletion in &self.deletions {
+            let (archive, witness) = (&deletion.receipt.archive, &deletion.witness.receipt().archive);
+            debug!("{archive}: to be deleted: no --keep option keeps it, and {witness} replaces it");
+        }
+    }
+
     /// Returns the archives that no `--keep` option keeps, oldest first.
     pub fn beyond_policy(&self) -> Vec<(KeepReason, KeptArchive)> {
         let explain = |(receipt, reasons): &(&Receipt, Vec<KeepReason>)| {

@@ -3,6 +3,7 @@
 use std::io;
 use std::sync::atomic::{AtomicBool, Ordering};
 
+use tracing::debug;
 use veritar_core::hex;
 use veritar_history::document::Receipt;
 use veritar_io::{ChunkStream as _, ReaderStream};
@@ -18,6 +19,7 @@ pub(super) fn compare_with_receipt(files: &dyn Files, receipt: &Receipt, stop: &
         (None, Some(digest)) => (HashAlgorithms { sha256: false, blake3: true }, digest),
         (None, None) => return ArchiveCondition::Unverifiable("its receipt has no digest".to_owned()),
     };
+    debug!("{}: read again, to compare it with its receipt", receipt.archive);
     match digest_of(files, &receipt.archive, algorithms, stop) {
         Ok(actual) if actual.as_ref() == Some(expected) => ArchiveCondition::Intact,
         Ok(_) => ArchiveCondition::Damaged,

@@ -12,6 +12,7 @@ use std::sync::Arc;
 use std::sync::atomic::AtomicBool;
 use std::time::Instant;
 
+use tracing::debug;
 use veritar_core::escaped_path;
 use veritar_history::document::{KeptArchive, Receipt, SeriesId};
 
@@ -282,6 +283,10 @@ impl Pruner {
     fn apply(&self, plan: &DeletionPlan<'_>, mode: Mode) -> Expired {
         let path_of = |receipt: &Receipt| self.files.path_of(&receipt.archive);
         let mut expired = Expired::default();
+        // A prediction would repeat the lines of the real run.
+        if mode == self.mode {
+            plan.log();
+        }
 
         // Each removal is a receipt, together with the name of its archive if that still exists.
         let archives = plan.deletions.iter().map(|deletion| (deletion.receipt, Some(&deletion.receipt.archive)));
@@ -338,6 +343,7 @@ impl Pruner {
 /// deletes.
 pub(super) fn delete(files: &dyn Files, contents: &[&str], receipt: &str) -> Result<(), PublishError> {
     for name in contents {
+        debug!("{name}: deleting");
         files.remove(name).map_err(PublishError::io("delete", files.path_of(name)))?;
     }
     if !contents.is_empty() {

@@ -25,7 +25,7 @@ use rustix::event::{PollFd, PollFlags, Timespec, poll};
 use serde::{Deserialize, Serialize};
 use veritar_core::Secret;
 use veritar_io::platform;
-use veritar_io::process::{Command, CommandProgress, isolated};
+use veritar_io::process::{Command, CommandProgress, SpawnLogged as _, isolated};
 use zeroize::Zeroizing;
 
 use super::node::NodeDirectory;
@@ -144,7 +144,8 @@ impl Helper {
             } else {
                 isolated(&program.program)
             };
-            let mut process = command.args(&program.args).stdin(Stdio::piped()).stdout(Stdio::piped()).spawn()?;
+            let mut process =
+                command.args(&program.args).stdin(Stdio::piped()).stdout(Stdio::piped()).spawn_logged()?;
             let (input, output) = (process.stdin.take(), process.stdout.take());
             let (Some(mut input), Some(output)) = (input, output) else { return Err(io::ErrorKind::BrokenPipe.into()) };
             plan.write_to(&mut input)?;

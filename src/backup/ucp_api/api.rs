@@ -10,6 +10,7 @@
 //! UCP (Universal Control Plane, later MKE) is a cluster manager for Docker.
 
 use serde::Deserialize;
+use tracing::debug;
 use veritar_core::{Secret, escaped_short};
 use veritar_io::process::Redactor;
 use zeroize::Zeroizing;
@@ -173,6 +174,7 @@ impl Api {
     }
 
     fn send(&self, method: &str, path: &str, body: Option<&Zeroizing<Vec<u8>>>) -> Result<Response, ApiError> {
+        debug!("calling {}", self.describe(method, path));
         self.client.send(&self.request(method, path, body)).map_err(|error| ApiError {
             kind: match error.cause {
                 RequestFailure::Stopped => ErrorKind::Stopped,

@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use clap::{Args as ClapArgs, ValueEnum, ValueHint};
 use jiff::{SignedDuration, Timestamp};
-use veritar_audit::{AuditOptions, PartKind, Partition, UserOptions};
+use veritar_audit::{AuditOptions, PartKind, Partition, UserOptions, options_to_repeat};
 use veritar_core::code::Severity;
 use veritar_core::shell_quoted;
 use veritar_history::{SeriesTable, SeriesTables};
@@ -246,16 +246,14 @@ pub(crate) enum PartName {
 
 /// Validates the options that decide how the backups are assessed, and converts them.
 pub(crate) fn audit_options(args: &Audit, verifying: &VerifyOptions) -> Result<AuditOptions, CliError> {
-    let time = verifying.read.effective_restore_time().and_then(|time| Timestamp::from_second(time).ok());
     let to_signed = |duration| SignedDuration::try_from(duration).unwrap_or(SignedDuration::MAX);
-    let mut options = AuditOptions::at(time.unwrap_or_else(Timestamp::now));
+    let mut options = AuditOptions::for_verification(verifying);
     options.max_age = args.max_age.map(to_signed);
     options.max_distance = args.max_distance.map_or(options.max_distance, to_signed);
     if !args.rehearsals.is_empty() {
         options.max_rehearsal_age = Some(args.max_rehearsal_age.map_or(AuditOptions::MAX_REHEARSAL_AGE, to_signed));
     }
     options.parts = args.parts.iter().copied().map(PartKind::from).collect();
-    options.severities = verifying.severities.clone();
     options.clusters.clone_from(&args.selection.cluster);
     options.ignored = args.selection.ignore.iter().filter(|id| !id.is_empty()).cloned().collect();
     options.grouping = args.search.groups.grouping();
@@ -268,7 +266,6 @@ pub(crate) fn audit_options(args: &Audit, verifying: &VerifyOptions) -> Result<A
 
     args.levels.apply_to(&mut options);
     options.series.repeated = repeated_options(&args.checks, &args.reading, verifying, &options.grouping.tables);
-    options.fail_on_warning = args.checks.fail_on == Some(FailOn::Warning);
     for typed in &args.target_version {
         let Some(target) = parse_target_version(typed) else {
             return Err(CliError::Usage(format!(
@@ -292,7 +289,6 @@ pub(crate) fn repeated_options(
         keys.passphrase_command.as_ref().and(Some("--passphrase-command")),
         keys.passphrase_fd.and(Some("--passphrase-fd")),
     ];
-    let codes = verifying.severities.settings().iter().map(|(code, _)| *code);
     // `veritar restore` runs its steps in another directory.
     let located =
         |value: &Path| shell_quoted(&value.canonicalize().unwrap_or_else(|_| value.to_owned()).to_string_lossy());
@@ -301,17 +297,15 @@ pub(crate) fn repeated_options(
     let mut rules: Vec<String> = checks.rules.iter().map(|name| format!("--rules {}", rule_set(name))).collect();
     rules.extend(checks.rules_path.iter().map(|path| format!("--rules-path {}", located(path))));
     rules.extend(checks.skip_content.iter().map(|glob| format!("--skip-content {}", shell_quoted(glob))));
-    UserOptions {
+    let mut options = UserOptions {
         rules,
         secrets: typed_secret_options(keys),
         unrepeatable_secret: unrepeatable.into_iter().flatten().next(),
         limits: reading.effort.limit.clone(),
-        openssl: verifying.read.limits.openssl_options(),
-        lowered: codes
-            .filter(|code| verifying.severities.get(code) < Some(Severity::Error))
-            .chain(tables.iter().flat_map(SeriesTable::lowered_codes))
-            .collect(),
-    }
+        ..options_to_repeat(verifying)
+    };
+    options.lowered.extend(tables.iter().flat_map(SeriesTable::lowered_codes));
+    options
 }
 
 /// Parses `PART=VERSION`.

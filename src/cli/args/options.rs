@@ -65,12 +65,8 @@ pub(crate) fn check_options(
 ) -> Result<VerifyOptions, CliError> {
     let hash = checks.hash.as_deref().unwrap_or("sha256");
     let read = basic_read_options(effort, hash, checks.archive_hash.as_deref().unwrap_or(hash))?;
-    let (mut rules, mut selection) = rules(&checks.rules, &checks.rules_path, built_in, &read.limits)?;
-    if checks.allow_unknown && selection == RuleSelection::Auto {
-        rules.extend(find_built_in(ARCHIVE_ONLY).cloned());
-        selection = RuleSelection::AutoOrLast;
-    }
-    Ok(VerifyOptions {
+    let (rules, selection) = rules(&checks.rules, &checks.rules_path, built_in, &read.limits)?;
+    let options = VerifyOptions {
         read,
         rules,
         selection,
@@ -79,7 +75,8 @@ pub(crate) fn check_options(
         previous_bytes: None,
         judged_content: PathFilter::new(&[], &checks.skip_content)
             .map_err(|invalid| CliError::Usage(format!("--skip-content: {invalid}")))?,
-    })
+    };
+    Ok(if checks.allow_unknown { options.allow_unknown() } else { options })
 }
 
 fn trust(typed: &ReadArgs) -> Result<TrustPolicy, CliError> {

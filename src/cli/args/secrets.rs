@@ -10,12 +10,14 @@ use std::path::{Path, PathBuf};
 use std::process::{Command, Stdio};
 use std::sync::{Mutex, MutexGuard, PoisonError};
 
+use tracing::debug;
 use veritar_audit::JOB_FILES;
 use veritar_core::{
     ExpectedEncryption, Secret, SecretProvider, before_secret, decode_text, escaped, escaped_path, shell_quoted,
 };
 use veritar_envelope::{has_age_identity, has_secret_key};
 use veritar_history::document::SecretOptions;
+use veritar_io::process::SpawnLogged as _;
 use veritar_probe::UnlockKey;
 use zeroize::Zeroizing;
 
@@ -476,7 +478,9 @@ fn shared_bits(path: &Path, owner: u32) -> u32 {
 
 /// Runs the passphrase command, and takes the passphrase from the first line of its output.
 fn run(command: &str) -> io::Result<Passphrase> {
-    let mut child = Command::new("sh").arg("-c").arg(command).stdin(Stdio::null()).stdout(Stdio::piped()).spawn()?;
+    debug!("running the passphrase command");
+    let mut child =
+        Command::new("sh").arg("-c").arg(command).stdin(Stdio::null()).stdout(Stdio::piped()).spawn_logged()?;
     let output = child.stdout.take().map_or_else(|| Ok(Vec::new()), read_all);
     let status = child.wait()?;
     let line = Passphrase::new("the output of the passphrase command".to_owned(), output?);

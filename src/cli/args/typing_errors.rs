@@ -1,9 +1,11 @@
 //! Improves the errors of the command-line parser. It suggests the right spelling for commands and options that do not
 //! exist but whose meaning is clear, and it keeps secrets out of the message.
 
+use std::ffi::OsString;
 use std::path::Path;
 
-use clap::error::{ContextKind, ContextValue};
+use clap::error::{ContextKind, ContextValue, ErrorKind};
+use clap::{Arg, Command};
 
 use crate::cli::terminal::url_secrets::without_url_secrets;
 
@@ -25,7 +27,7 @@ const PASSWORD_OPTION_PREFIX: &str = "--pass";
 const SILENCING_OPTIONS: [&str; 5] = ["--ignore", "--silence", "--suppress", "--disable", "--no-warn"];
 
 /// Adds a suggestion to the error about an unknown command or option.
-pub(crate) fn with_suggestion(mut error: clap::Error, words: &[std::ffi::OsString]) -> clap::Error {
+pub(crate) fn with_suggestion(mut error: clap::Error, words: &[OsString], all: &Command) -> clap::Error {
     let typed = |kind| match error.get(kind) {
         Some(ContextValue::String(typed)) => Some(typed.clone()),
         _ => None,
@@ -46,20 +48,51 @@ pub(crate) fn with_suggestion(mut error: clap::Error, words: &[std::ffi::OsStrin
             error.remove(ContextKind::SuggestedSubcommand);
             error.insert(ContextKind::Suggested, ContextValue::StyledStrs(vec![tip.into()]));
         }
-    } else if typed(ContextKind::InvalidArg).is_some_and(|option| option.starts_with(PASSWORD_OPTION_PREFIX)) {
+    } else if error.kind() == ErrorKind::UnknownArgument
+        && let Some(tip) = typed(ContextKind::InvalidArg).and_then(|option| tip_for_option(&option, chosen(all, words)))
+    {
         // The usage line would show the option with the most similar name, which is not the one to recommend.
         error.remove(ContextKind::Usage);
-        let suggested = ContextValue::String("--passphrase-file".to_owned());
-        error.insert(ContextKind::SuggestedArg, suggested);
-    } else if typed(ContextKind::InvalidArg).is_some_and(|option| SILENCING_OPTIONS.contains(&&*option))
-        && words.iter().any(|word| ["verify", "audit", "backup"].iter().any(|command| word == command))
-    {
-        error.remove(ContextKind::Usage);
         error.remove(ContextKind::SuggestedArg);
-        let tip = "to silence a warning, use `--severity CODE=info`";
         error.insert(ContextKind::Suggested, ContextValue::StyledStrs(vec![tip.into()]));
     }
     error
+}
+
+/// Returns the innermost subcommand that `words` name.
+fn chosen<'c>(mut command: &'c Command, words: &[OsString]) -> &'c Command {
+    for word in words.iter().skip(1) {
+        command = command.find_subcommand(word).unwrap_or(command);
+    }
+    command
+}
+
+/// Returns advice for an unknown option. It only recommends options that `command` has.
+fn tip_for_option(typed: &str, command: &Command) -> Option<String> {
+    let name = typed.strip_prefix("--")?;
+    let formats = option_of(command, "format").map(Arg::get_possible_values).unwrap_or_default();
+    if formats.iter().any(|format| format.get_name() == name) {
+        return Some(format!("use `--format {name}`"));
+    }
+
+    let tip = if typed.starts_with(PASSWORD_OPTION_PREFIX) && option_of(command, "passphrase-file").is_some() {
+        "put the passphrase into a file, and use '--passphrase-file'"
+    } else if typed.starts_with(PASSWORD_OPTION_PREFIX) && command.has_subcommands() {
+        "name the command first, and then its options"
+    } else if typed.starts_with(PASSWORD_OPTION_PREFIX) {
+        "this command decrypts nothing, so it needs no passphrase"
+    } else if SILENCING_OPTIONS.contains(&typed) && option_of(command, "severity").is_some() {
+        "to silence a warning, use `--severity CODE=info`"
+    } else if name == "require" && command.get_name() == "audit" {
+        "add `require = [\"PATH\"]` to the table of the series; `--print-config` drafts that table"
+    } else {
+        return None;
+    };
+    Some(tip.to_owned())
+}
+
+fn option_of<'c>(command: &'c Command, name: &str) -> Option<&'c Arg> {
+    command.get_arguments().find(|option| option.get_long() == Some(name))
 }
 
 /// Hides passwords in the words of the command line that the error repeats.

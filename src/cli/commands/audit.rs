@@ -7,7 +7,8 @@ use std::sync::Arc;
 use jiff::Timestamp;
 use veritar_audit::{
     Audit, AuditSources, AuditTextOptions, AuditedBackups, BackupCollection, HeldLists, PackedRecords, Readiness,
-    Rehearsals, Results, Role, Series, audit_document, write_audit, write_audit_with, write_audited_archives,
+    Rehearsals, Results, Role, Series, audit_document, may_change_on_retry, write_audit, write_audit_with,
+    write_audited_archives,
 };
 use veritar_core::{KnownSecrets, escaped};
 use veritar_history::SeriesTables;
@@ -38,8 +39,7 @@ const MAX_REPORT_BYTES: u64 = 256 << 20;
 pub(crate) fn run(args: &AuditArgs) -> Result<Exit, CliError> {
     let mut verifying = options::verify_options(&args.checks, &args.reading, args.at.as_deref())?;
     verifying.read.blobs = true;
-    let mut auditing = audit_options(args, &verifying)?;
-    auditing.lowered = verifying.lowered_codes();
+    let auditing = audit_options(args, &verifying)?;
     let role = match args.partition {
         Some(partition) => Role::Share(partition),
         None if args.merge => Role::Merge,
@@ -204,16 +204,6 @@ fn check_use_of_json_reports(args: &AuditArgs, reports: &Reports<'_>) -> Result<
     };
     let message = format!("{option} cannot be used with JSON reports; use it where the archives are verified");
     Err(CliError::Usage(message))
-}
-
-/// Whether a later run may get a result for this archive, which could change the verdict of the audit.
-fn may_change_on_retry(record: &ArchiveRecord) -> bool {
-    match record.unverified {
-        Some(Unverified::Missing) => true,
-        Some(Unverified::Failed) => false,
-        // Another run or machine may be able to read the archive.
-        None => record.verdict == Overall::Error && !record.is_cold,
-    }
 }
 
 fn open_results(

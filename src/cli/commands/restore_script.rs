@@ -11,7 +11,7 @@ use veritar_verify::Progress;
 use crate::cli::args::archive_path::path_parser;
 use crate::cli::args::secrets::Secrets;
 use crate::cli::args::{CheckArgs, ReadArgs, options};
-use crate::cli::read::restorable::{accepting_unknown_products, batch_of};
+use crate::cli::read::restorable::batch_of;
 use crate::cli::terminal::exit::{CliError, Exit};
 use crate::cli::terminal::output;
 
@@ -50,7 +50,7 @@ pub(crate) fn run(args: &RestoreScriptArgs) -> Result<Exit, CliError> {
     if path.is_standard_input() || !args.reading.inside.is_empty() {
         return Err(CliError::Usage("the dump is read several times, so write it to a file first".to_owned()));
     }
-    let verifying = accepting_unknown_products(&options::verify_options(&args.checks, &args.reading, None)?);
+    let verifying = options::verify_options(&args.checks, &args.reading, None)?.allow_unknown();
     let batch = batch_of(vec![path.clone()], verifying, Secrets::gather(&args.reading.keys, false)?);
     let verified =
         batch.verify_one(path, None, batch.options.read.threads, &Arc::new(Progress::of_bytes(path.bytes())));

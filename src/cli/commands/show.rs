@@ -16,7 +16,7 @@ use crate::cli::args::results::{ResultsArgs, read_settings};
 use crate::cli::args::secrets::Secrets;
 use crate::cli::args::{ReadArgs, ReportFormat, SearchArgs, options};
 use crate::cli::read::batch::{Batch, for_each_archive};
-use crate::cli::read::restorable::{accepting_unknown_products, batch_of};
+use crate::cli::read::restorable::batch_of;
 use crate::cli::read::search;
 use crate::cli::read::stored::Stored;
 use crate::cli::terminal::exit::{CliError, Exit};
@@ -59,7 +59,7 @@ pub(crate) fn run(args: &ShowArgs) -> Result<Exit, CliError> {
     read.blobs = true;
     let stored = Arc::new(Stored::open(&args.stored, &args.reading, &read)?);
     read.hashes.sha256 = stored.is_open();
-    let options = accepting_unknown_products(&VerifyOptions { read, ..VerifyOptions::default() });
+    let options = VerifyOptions { read, ..VerifyOptions::default() }.allow_unknown();
     let found = search::prepare(&args.search, &args.archives, &[])?.at(&args.archives);
     let is_single = args.archives.len() == 1 && found.are(&args.archives);
     let mut exit = search::report_gaps(&found, &args.reading.effort);

@@ -25,7 +25,6 @@ use crate::cli::args::secrets::{Secrets, SharedSecrets};
 use crate::cli::args::values::duration;
 use crate::cli::args::{CheckArgs, ItemArgs, ReadArgs, ReportArgs, SearchArgs, options};
 use crate::cli::read::batch::Batch;
-use crate::cli::read::restorable::accepting_unknown_products;
 use crate::cli::read::search;
 use crate::cli::reports::Reports;
 use crate::cli::reports::run_log::RunLog;
@@ -186,7 +185,7 @@ pub(crate) fn run(args: &Verify, typed: &[OsString]) -> Result<Exit, CliError> {
         let filter = PathFilter::new(std::slice::from_ref(pattern), &[])
             .map_err(|invalid| CliError::Usage(format!("--require: {invalid}")))?;
         survey.required.push((pattern.clone(), Arc::new(filter)));
-        options = accepting_unknown_products(&options);
+        options = options.allow_unknown();
     }
     let (previous_bytes, previous) = args.previous.as_deref().map(options::previous).transpose()?.unzip();
     options.previous_bytes = previous_bytes;

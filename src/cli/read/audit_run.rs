@@ -9,6 +9,7 @@ use std::time::{Duration, Instant};
 
 use veritar_audit::{
     AuditedArchive as _, CatalogEntry, HeldLists, OverviewSettings, Partition, Results, Start, StatedChecks,
+    record_attempt, survey_for_steps,
 };
 use veritar_history::SeriesTables;
 use veritar_history::document::{ArchiveRecord, Overall, Unverified};
@@ -80,11 +81,7 @@ impl AuditRun {
         let has_catalog = results.is_some_and(|results| results.catalog().is_some()) && options.read.hashes.sha256;
         let settings = read_settings(&typed.keys, &inside, &[]);
         let overview = has_catalog.then(|| OverviewSettings::new(&options, &settings)).flatten();
-        let survey = SurveyRequest {
-            wants_overview: overview.is_some(),
-            wants_swarm_settings: true,
-            ..SurveyRequest::default()
-        };
+        let survey = SurveyRequest { wants_overview: overview.is_some(), ..survey_for_steps() };
         let stated = StatedChecks::new(tables)?;
         let batch = Batch { stated, archives, records, checksums, exclusions, inside, options, survey, secrets };
         Ok(Self { batch, results: results.cloned(), overview, held_lists: HeldLists::default() })
@@ -178,17 +175,7 @@ impl AuditRun {
         let list = entry.as_ref().map(CatalogEntry::target).or_else(|| self.held_lists.target(archive));
         let verified = self.batch.verify_one(archive, list, threads, progress);
         let time = verified.time;
-        let is_cold = matches!(&verified.outcomes, Err(Error::Input { error, .. }) if is_in_cold_storage(error));
-        let report = match verified.deciding() {
-            Ok(Some(outcome)) => ArchiveReport::Outcome(Box::new(outcome)),
-            Ok(None) => ArchiveReport::Unreadable { source: archive.name(), message: "nothing was read".to_owned() },
-            Err(error) => ArchiveReport::Unreadable { source: archive.name(), message: error.to_string() },
-        };
-        let mut record = archive_record(&report, Some(time));
-        if is_cold {
-            let modified = archive.modified().and_then(|time| time.try_into().ok());
-            record = ArchiveRecord { is_cold, modified, bytes: archive.bytes().unwrap_or_default(), ..record };
-        }
+        let (mut record, report) = record_attempt(archive, verified.deciding(), time);
         if let Some(results) = &self.results {
             results.store(archive, &mut record);
         }

@@ -23,13 +23,3 @@ pub(crate) fn batch_of(archives: Vec<ArchivePath>, options: VerifyOptions, secre
         secrets: SharedSecrets::new(secrets),
     }
 }
-
-/// Returns the options that `--allow-unknown` would give. Ordinary files can be restored without any rules for them.
-pub(crate) fn accepting_unknown_products(options: &VerifyOptions) -> VerifyOptions {
-    let mut options = options.clone();
-    if options.selection == RuleSelection::Auto {
-        options.rules.extend(find_built_in(ARCHIVE_ONLY).cloned());
-        options.selection = RuleSelection::AutoOrLast;
-    }
-    options
-}

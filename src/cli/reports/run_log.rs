@@ -243,12 +243,7 @@ impl SpooledResults {
                     None => line,
                 });
                 let archives = JsonLines::new(lines);
-                // The times are rounded down to whole seconds, because fractions mean nothing here.
-                let [started, finished] =
-                    [run.started, run.finished].map(|time| Timestamp::from_second(time.as_second()).ok());
-                let mut document = Report::new(overall, archives);
-                document.started = started;
-                document.finished = finished;
+                let mut document = Report::new(overall, archives).with_times(run.started, run.finished);
                 document.unchecked = unchecked.to_vec();
                 if is_html {
                     let mut text = String::new();

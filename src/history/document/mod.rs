@@ -95,6 +95,13 @@ impl<A> Report<A> {
             unchecked: Vec::new(),
         }
     }
+
+    /// Adds the start and the end of the run, rounded down to whole seconds.
+    #[must_use]
+    pub fn with_times(self, started: Timestamp, finished: Timestamp) -> Self {
+        let [started, finished] = [started, finished].map(|time| Timestamp::from_second(time.as_second()).ok());
+        Self { started, finished, ..self }
+    }
 }
 
 /// The fields that are needed to find the archives in a report, an audit or a receipt.

@@ -3,6 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use jiff::Timestamp;
+use tracing::debug;
 use veritar_core::base_name_str;
 
 use super::dating::{self, Sample};
@@ -105,6 +106,27 @@ impl Grouping {
         naming::make_unique(all.iter_mut().map(|series| &mut series.key).collect(), exact_keys);
         all.sort_by(|first, second| first.key.cmp(&second.key));
         all
+    }
+
+    /// Writes to the debug log why `file` is in the series `name`. [`Self::series`] does not, because it also runs to
+    /// try out other groupings.
+    pub fn log_membership(&self, file: &BackupFile<'_>, name: &str, is_declared: bool) {
+        debug!("{}: in the series {name}, because {}", file.path, self.reason_for(file, is_declared));
+    }
+
+    fn reason_for(&self, file: &BackupFile<'_>, is_declared: bool) -> &'static str {
+        let path = intended_path(file.path);
+        if file.receipt.is_some() {
+            "its receipt says so"
+        } else if self.tables.of(path).is_some() {
+            "a table in the configuration matches it"
+        } else if self.stated_name(path).is_some() {
+            "--group matches it"
+        } else if is_declared {
+            "it is named like the archives of that series"
+        } else {
+            "its path has the same words, apart from dates, counters and suffixes"
+        }
     }
 
     fn dated(

@@ -15,6 +15,7 @@ use std::time::{Duration, Instant};
 use rustix::event::{PollFd, PollFlags, Timespec, poll};
 use rustix::process::{Pid, Signal, WaitId, WaitIdOptions, kill_process, kill_process_group, waitid};
 
+use super::logged::SpawnLogged as _;
 use crate::platform;
 use zeroize::Zeroizing;
 
@@ -89,7 +90,7 @@ impl ChildProcess {
         let stdin = if command.stdin.is_some() { Stdio::piped() } else { Stdio::null() };
         builder.stdin(stdin).stdout(Stdio::piped()).stderr(Stdio::piped());
 
-        let mut child = builder.spawn().map_err(|error| match error.kind() {
+        let mut child = builder.spawn_logged().map_err(|error| match error.kind() {
             // If the program itself exists, the missing file is the interpreter that its `#!` line names.
             io::ErrorKind::NotFound if is_existing_path(&command.program) => CommandFailure::NotExecutable(error),
             io::ErrorKind::NotFound => CommandFailure::NotFound,

@@ -24,11 +24,13 @@ mod progress;
 mod error;
 mod path_state;
 mod executables;
+mod logged;
 
 pub use child::{isolated, isolated_with_user_locale};
 pub use command::{Command, REDACTED};
 pub use error::{CommandError, CommandFailure, ExitStatus};
 pub use executables::find_executables;
+pub use logged::SpawnLogged;
 pub use path_state::PathState;
 pub use progress::{CommandProgress, ProgressHandler};
 pub use redact::Redactor;
@@ -39,6 +41,7 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::{Duration, Instant, SystemTime};
 
 use serde::{Deserialize, Serialize};
+use tracing::debug;
 
 use child::{ChildProcess, ProgramState};
 use stderr::StderrReader;
@@ -110,6 +113,7 @@ pub fn run_command(
     let stderr_tail = stderr.as_mut().map(|stderr| stderr.finish(progress)).unwrap_or_default();
     let pid = process.pid();
     let duration = clock.elapsed();
+    debug!("process {pid} has ended after {duration:.1?} and {} bytes of output: {exit:?}", out.bytes);
     let run = CommandRun { exit, pid, stdout_bytes: out.bytes, started, duration, stderr_tail, left_background };
     match cause {
         None => Ok(run),

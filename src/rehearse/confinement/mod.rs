@@ -29,6 +29,7 @@ use std::path::{Path, PathBuf};
 use super::{Failure, Rehearsal, RehearsalOptions, input_output, not_possible};
 use mounts::Mount;
 use process::Caller;
+use tracing::debug;
 
 pub(super) use output::{FirstLines, LineReader, Lines, Tail};
 pub(super) use process::{Confined, Streams, ask};
@@ -196,6 +197,7 @@ impl Confinement {
 
     /// Starts a program in a new sandbox.
     pub(super) fn start(&self, invocation: Invocation) -> Result<(Confined, Streams), Failure> {
+        debug!("starting `{}` in a sandbox", invocation.words[0].display());
         let ids = if invocation.keeps_ids { "keep-ids" } else { "hide-ids" };
         let words = invocation.into_words(&self.home());
         if self.isolation == Isolation::Container {

@@ -11,6 +11,7 @@ use std::process::{Child, ChildStdin, Command, Stdio};
 use std::time::Duration;
 
 use rustix::process::{Pid, Signal, geteuid, kill_process_group};
+use tracing::debug;
 use veritar_io::platform;
 use veritar_io::process::isolated;
 
@@ -180,6 +181,7 @@ fn expect(output: &mut UnixStream, line: &[u8]) -> io::Result<()> {
 
 /// Runs a program of an installation outside of the sandbox, and returns its output.
 pub(crate) fn ask(program: &Path, arguments: &[&str]) -> Option<String> {
+    debug!("running `{}`", program.display());
     let output = isolated(program.as_os_str()).args(arguments).stdin(Stdio::null()).output().ok()?;
     String::from_utf8(output.stdout).ok()
 }

@@ -9,7 +9,7 @@ use std::process::{Command, Stdio};
 use tempfile::TempDir;
 use veritar_archive::HEAD_BYTES;
 use veritar_core::code;
-use veritar_io::process::isolated;
+use veritar_io::process::{SpawnLogged as _, isolated};
 use veritar_probe::{DumpOutline, DumpVersions, OutlineReader};
 
 use super::installation::Installation;
@@ -160,7 +160,7 @@ fn run_unconfined(
     let failed =
         |error| not_possible(format!("failed to run pg_restore: {error}; install the package postgresql-client"));
     let mut child =
-        command.stdin(Stdio::piped()).stdout(Stdio::piped()).stderr(Stdio::piped()).spawn().map_err(failed)?;
+        command.stdin(Stdio::piped()).stdout(Stdio::piped()).stderr(Stdio::piped()).spawn_logged().map_err(failed)?;
     let (input, output, messages) = (child.stdin.take(), child.stdout.take(), child.stderr.take());
     let fed = std::thread::scope(|scope| {
         scope.spawn(move || output.map(|mut output| io::copy(&mut output, out)));

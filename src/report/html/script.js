@@ -414,6 +414,13 @@ function overview(groups) {
   return `${subjects.filter(Boolean).join(" and ")}: ${counts.join(", ")}${unchecked}`;
 }
 
+/** Names the archives that still have the databases which the restore of a group lacks. */
+function lastCopies(group) {
+  const archives = (group.lostItems ?? []).filter((loss) => loss.severe).map((loss) => loss.earlier_copy ?? loss.last.archive);
+  if (archives.length === 0) return [];
+  return ["The missing data was last in ", element("span", { class: "name" }, [...new Set(archives)].join(", ")), ". "];
+}
+
 /** What to do first: restore what is left, or follow the advice of the worst findings. */
 function advice(allGroups) {
   // Series that do not count come last, so the other groups keep their positions.
@@ -422,6 +429,7 @@ function advice(allGroups) {
   const spare = groups.filter((group) => group.losses.length > 0 && timesOf(group.toRestore).length > 0).map((group) => element("li", {},
     element("strong", {}, `${group.title}: use `, element("span", { class: "name" }, group.toRestore.map((each) => each.name).filter(Boolean).join(", "))),
     `The backups are from ${minute(Math.max(...timesOf(group.toRestore)))}. This loses ${group.losses.join("; ")}. `,
+    ...lastCopies(group),
     element("a", { href: `#steps-${groups.indexOf(group)}` }, "How to restore it")));
   const findings = groupFindings(groups.flatMap((group) => group.findings));
   const [errors, warnings] = ["error", "warning"].map((severity) => findings.filter((finding) => finding.severity === severity));

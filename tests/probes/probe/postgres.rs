@@ -254,6 +254,9 @@ fn dumps_must_have_all_rows() {
             }
         }
     }
+    server.shell("pg_restore -f restored dump");
+    assert!(problems(&server.verify("dump")).is_empty(), "pg_restore reads the unpacked dump");
+
     // pg_restore decides which of them can be read.
     for files in [
         "toc.dat $(ls | grep -v toc.dat)",

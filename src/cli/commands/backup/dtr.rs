@@ -53,12 +53,11 @@ pub(super) struct DtrArgs {
     #[arg(long, value_name = "VERSION")]
     #[arg(hide_short_help = true)]
     dtr_version: Option<String>,
-    /// ID of the replica to back up (12 hexadecimal digits)
+    /// ID of the replica to back up
     ///
-    /// The default is the running replica. Use the same replica for all backups. veritar warns if the previous backup
-    /// came from a different one.
-    #[arg(long, value_name = "ID")]
-    #[arg(hide_short_help = true)]
+    /// The ID has 12 hexadecimal digits. The default is the running replica. Use the same replica for all backups.
+    /// veritar warns if the previous backup came from a different one.
+    #[arg(long, value_name = "ID", alias = "existing-replica-id")]
     replica: Option<String>,
     /// URL of UCP, such as `https://ucp.example`
     #[arg(long, value_name = "URL")]

@@ -22,6 +22,7 @@ use veritar_backup::{
 };
 use veritar_core::escaped_message;
 use veritar_history::document::Overall;
+use veritar_io::process::SpawnLogged as _;
 use veritar_report::styled_verdict;
 
 use super::{parse_command, show};
@@ -286,7 +287,7 @@ fn prepare(notify: &Command) -> process::Command {
 
 /// Runs the notification command with `input` on its standard input. The error describes why it failed.
 fn run(command: &mut process::Command, input: &[u8]) -> Result<(), String> {
-    let mut child = command.spawn().map_err(|error| error.to_string())?;
+    let mut child = command.spawn_logged().map_err(|error| error.to_string())?;
     if let Some(mut stdin) = child.stdin.take() {
         let input = input.to_vec();
         // The input is written by a detached thread, because the program may never read it, which is not an error.

@@ -408,6 +408,10 @@ fn write(
 ) -> Result<(), CliError> {
     let written = match args.format {
         FoundFormat::Text if args.reading.effort.quiet && found.is_empty() => Ok(()),
+        FoundFormat::Text if found.is_empty() && unread > 0 && unread == archives => {
+            let mut out = output::text();
+            writeln!(out, "nothing was searched\ncould not be read: {unread}").and_then(|()| out.flush())
+        }
         FoundFormat::Text => {
             let mut out = output::text();
             write_found(&mut out, found, archives)

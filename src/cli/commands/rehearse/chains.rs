@@ -10,7 +10,6 @@ use veritar_report::{ArchiveReport, archive_record};
 use veritar_verify::Progress;
 
 use crate::cli::read::batch::{Batch, Verified};
-use crate::cli::read::restorable::accepting_unknown_products;
 use crate::cli::terminal::output;
 use crate::cli::terminal::progress::{Bar, BatchProgress};
 
@@ -33,7 +32,7 @@ impl<'a> Chains<'a> {
             let path = &paths[position];
             batch.options = match is_named_like_cluster_backup(&path.name()) {
                 true => as_typed.clone(),
-                false => accepting_unknown_products(&as_typed),
+                false => as_typed.clone().allow_unknown(),
             };
             let progress = Arc::new(Progress::of_bytes(path.bytes()));
             let _bar = Bar::start(shows_progress, &path.name(), &BatchProgress::of(&progress));

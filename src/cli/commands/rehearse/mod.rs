@@ -32,7 +32,7 @@ use crate::cli::args::selection::{SelectionArgs, select_by_receipts};
 use crate::cli::args::{CheckArgs, GroupArgs, ReadArgs, ReportFormat, options, values};
 use crate::cli::read::batch::Verified;
 use crate::cli::read::inspect::report_findings;
-use crate::cli::read::restorable::{accepting_unknown_products, batch_of};
+use crate::cli::read::restorable::batch_of;
 use crate::cli::reports::report_file::ReportFile;
 use crate::cli::terminal::exit::{CliError, Exit};
 use crate::cli::terminal::output;
@@ -151,7 +151,7 @@ pub(crate) fn run(args: &RehearseArgs) -> Result<Exit, CliError> {
         read: batch.options.read.clone(),
         checked_content: batch.options.judged_content.clone(),
         repeated: repeated_options(&args.checks, &args.reading, &batch.options, collection.tables()),
-        dump_verification: accepting_unknown_products(&VerifyOptions::default()),
+        dump_verification: VerifyOptions::default().allow_unknown(),
         max_duration: args.max_duration,
         stop: Arc::clone(&signals.stop),
     };

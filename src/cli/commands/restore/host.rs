@@ -9,6 +9,7 @@ use std::net::{IpAddr, Ipv4Addr, TcpListener, UdpSocket};
 use std::process::Command;
 
 use serde_json::Value;
+use tracing::debug;
 use veritar_audit::{ClusterRestore, DtrPorts, PartKind, RestoreTarget};
 use veritar_core::escaped_message;
 
@@ -48,6 +49,7 @@ pub(super) fn is_named(node: &str) -> bool {
 
 /// Returns the output of a query, which is empty if the query fails.
 fn docker_output(arguments: &[&str]) -> String {
+    debug!("running `docker {}`", arguments.first().unwrap_or(&""));
     let output = Command::new("docker").args(arguments).output();
     output.map(|output| String::from_utf8_lossy(&output.stdout).into_owned()).unwrap_or_default()
 }
@@ -76,6 +78,7 @@ fn check_ports(ports: DtrPorts) -> Result<(), String> {
 
 /// Returns the engine's description of itself.
 fn engine_info() -> Result<Value, String> {
+    debug!("running `docker info`");
     let output = Command::new("docker").args(["info", "--format", "{{json .}}"]).output();
     let output = output.map_err(|error| format!("failed to run `docker` ({error}); install Docker Engine first"))?;
     let info: Value = serde_json::from_slice(&output.stdout).unwrap_or_default();

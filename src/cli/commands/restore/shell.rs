@@ -4,6 +4,7 @@
 use std::path::Path;
 use std::process::Command;
 
+use tracing::debug;
 use veritar_core::shell_quoted;
 
 use crate::cli::args::config::LIMIT_ENV;
@@ -19,6 +20,7 @@ const FILE_VARIABLES: [&str; 5] = [
 
 /// Returns the command that runs `script` in `directory`. Each of the `limits` has the form `NAME=VALUE`.
 pub(super) fn command(script: &str, directory: &Path, limits: &[String]) -> Command {
+    debug!("running the commands of a step in `bash`");
     let mut bash = Command::new("bash");
     bash.arg("-c").arg(veritar_function() + script).current_dir(directory);
     if !limits.is_empty() {

@@ -9,6 +9,7 @@ use std::path::PathBuf;
 
 use clap::{Args as ClapArgs, Subcommand};
 use veritar_core::{Limits, counted, escaped_path};
+use veritar_report::TextWriter;
 use veritar_rule::{RULE_TEMPLATE, built_in_rules};
 
 use crate::cli::args::options;
@@ -97,7 +98,7 @@ pub(crate) fn run(args: &Rules) -> Result<Exit, CliError> {
     let written = match &args.command {
         RulesCommand::Test(args) => return cases::run(args),
         RulesCommand::Init(args) => return init::run(args),
-        RulesCommand::List => list(&mut out),
+        RulesCommand::List => list(&mut output::text()),
         RulesCommand::Show { id } if id == "template" => out.write_all(RULE_TEMPLATE.as_bytes()),
         RulesCommand::Show { id } => out.write_all(options::rule_set(id, &Limits::default())?.text().as_bytes()),
         RulesCommand::Check { files } => return check(&mut out, files),
@@ -106,13 +107,14 @@ pub(crate) fn run(args: &Rules) -> Result<Exit, CliError> {
     Ok(Exit::Pass)
 }
 
-fn list(out: &mut dyn Write) -> io::Result<()> {
+fn list(out: &mut dyn TextWriter) -> io::Result<()> {
     let sets = built_in_rules();
     let id_width = sets.iter().map(|set| set.id().len()).max().unwrap_or_default();
     let product_width = sets.iter().map(|set| set.product().len()).max().unwrap_or_default();
-    sets.iter().try_for_each(|set| {
-        writeln!(out, "{:<id_width$}  {:<product_width$}  {}", set.id(), set.product(), set.title())
-    })
+    for set in sets {
+        out.prose(&format!("{:<id_width$}  {:<product_width$}  ", set.id(), set.product()), set.title())?;
+    }
+    out.flush()
 }
 
 /// Reports the problems of every file. Warnings do not change the exit code.

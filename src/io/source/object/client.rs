@@ -3,6 +3,7 @@
 
 use std::io;
 use std::sync::OnceLock;
+use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::Duration;
 
 use async_trait::async_trait;
@@ -17,6 +18,7 @@ use object_store::client::{
 };
 use object_store::signer::Method;
 use object_store::{BackoffConfig, Certificate, ClientOptions, HeaderMap, HeaderValue, RetryConfig};
+use tracing::debug;
 
 use super::error::{IncompleteList, NoConditionalWrites, element, explained};
 use super::key;
@@ -110,6 +112,32 @@ impl Client {
     fn connect(options: &ClientOptions, store: Option<Scheme>) -> object_store::Result<HttpClient> {
         Ok(HttpClient::new(Self { http: ReqwestConnector::default().connect(options)?, store }))
     }
+
+    async fn execute_logged(&self, request: HttpRequest) -> Result<HttpResponse, HttpError> {
+        static NEXT_NUMBER: AtomicU64 = AtomicU64::new(1);
+
+        let number = NEXT_NUMBER.fetch_add(1, Ordering::Relaxed);
+        debug!("request {number}: {} {}", request.method(), self.public_address(&request));
+        let response = self.http.execute(request).await;
+        match &response {
+            Ok(response) => debug!("request {number}: status {}", response.status()),
+            Err(error) => debug!("request {number}: failed with an error of the kind {:?}", error.kind()),
+        }
+        response
+    }
+
+    /// Returns the host of a request, and its path if that names an object. A query can contain a signature. The path
+    /// can be a secret on a web server, and at the service that gives a container its credentials.
+    fn public_address(&self, request: &HttpRequest) -> String {
+        let uri = request.uri();
+        let port = uri.port().map(|port| format!(":{port}")).unwrap_or_default();
+        let names_object = match self.store {
+            Some(Scheme::S3) => request.headers().contains_key("x-amz-date"),
+            Some(_) => true,
+            None => false,
+        };
+        format!("{}{port}{}", uri.host().unwrap_or_default(), if names_object { uri.path() } else { "" })
+    }
 }
 
 impl HttpConnector for Connector {
@@ -143,7 +171,7 @@ impl HttpService for Client {
         let is_list =
             request.uri().query().is_some_and(|query| LISTING_QUERIES.iter().any(|list| query.contains(list)));
         let is_conditional_write = *request.method() == Method::PUT && request.headers().contains_key("if-none-match");
-        let mut response = self.http.execute(request).await?;
+        let mut response = self.execute_logged(request).await?;
         if self.store == Some(Scheme::S3) && matches!(response.status().as_u16(), BAD_REQUEST | NOT_IMPLEMENTED) {
             response = with_right_retries(response, is_conditional_write).await?;
         }

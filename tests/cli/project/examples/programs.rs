@@ -4,6 +4,9 @@
 #[path = "../../../../examples/check_backup.rs"]
 mod check_backup;
 #[expect(dead_code, reason = "the tests do not call `main`")]
+#[path = "../../../../examples/audit_backups.rs"]
+mod audit_backups;
+#[expect(dead_code, reason = "the tests do not call `main`")]
 #[path = "../../../../examples/restore_files.rs"]
 mod restore_files;
 
@@ -11,7 +14,7 @@ use std::path::{Path, PathBuf};
 use std::{fs, io};
 
 use support::{corpus, scratch};
-use veritar::Verdict;
+use veritar::{Readiness, Verdict};
 
 fn intact() -> PathBuf {
     corpus().join("kept/swarm-20.10.24.tgz")
@@ -47,4 +50,16 @@ fn restore_files_extracts_the_selection_only_from_an_intact_archive() {
     restore_files::restore(&intact(), &target, &paths, &mut io::sink()).unwrap();
     assert!(target.join("var/lib/docker/swarm/certificates/swarm-node.key").is_file());
     assert!(!target.join("var/lib/docker/swarm/raft").exists());
+}
+
+#[test]
+fn audit_backups_is_only_ready_with_an_intact_archive() {
+    let directory = scratch();
+    assert_eq!(audit_backups::audit(directory.path(), &mut io::sink()).unwrap(), Readiness::Undecided);
+
+    let dump = fs::read(corpus().join("good/shop.sql.gz")).unwrap();
+    for (bytes, expected) in [(dump.len(), Readiness::Ready), (dump.len() - 4, Readiness::NotReady)] {
+        fs::write(directory.path().join("shop.sql.gz"), &dump[..bytes]).unwrap();
+        assert_eq!(audit_backups::audit(directory.path(), &mut io::sink()).unwrap(), expected);
+    }
 }

@@ -1,0 +1,98 @@
+//! The library writes the reports of the command.
+
+use std::time::Duration;
+
+use serde_json::Value;
+use support::at;
+use support::launch::veritar;
+use support::shell::Shell;
+use veritar::{AuditOptions, KnownSecrets, Readiness, VerifyOptions};
+
+/// 2026-11-21, the day after the backups in `corpus/cluster`.
+const RESTORE_TIME: i64 = 1_795_219_200;
+
+/// Four nights of two series. The last night of one has lost a file, and that of the other is truncated.
+const SHELF: &str = "mkdir b site; for name in a b c d; do seq 900 > site/$name; echo $name >> site/$name; done
+    for day in 17 18 19 20; do
+        [ $day != 20 ] || rm site/c
+        touch -d 2026-11-01 site site/*
+        tar -czf b/site-2026-11-$day.tgz site; tar -czf b/wiki-2026-11-$day.tgz site/a
+        [ $day != 20 ] || truncate -s -9 b/wiki-2026-11-$day.tgz
+        touch -d 2026-11-${day}T12:00Z b/*-$day.tgz
+    done";
+
+fn options() -> VerifyOptions {
+    let mut options = VerifyOptions::default();
+    options.read.restore_time = Some(RESTORE_TIME);
+    options
+}
+
+fn without_times(json: &[u8]) -> Value {
+    let mut report: Value = serde_json::from_slice(json).unwrap();
+    for archive in report["archives"].as_array_mut().unwrap() {
+        archive["seconds"] = archive["seconds"].is_number().into();
+    }
+    for name in ["started", "finished"] {
+        report[name] = report[name].is_string().into();
+    }
+    report
+}
+
+fn report_of(arguments: &[&str]) -> Value {
+    let mut command = veritar();
+    command.args(arguments).args(["--format", "json", "--at", "2026-11-21"]).env_remove("TZ");
+    command.envs(std::env::var_os("TZ").map(|zone| ("TZ", zone)));
+    without_times(&command.output().unwrap().stdout)
+}
+
+#[test]
+fn a_verification_has_the_report_of_the_command() {
+    let shell = Shell::new(SHELF);
+    let ordinary = shell.ok("printf %s $PWD/b/site-2026-11-17.tgz");
+    for path in [ordinary, at("good/shop.sql.gz"), at("bad/ucp-without-key.tar.gz"), at(support::ENCRYPTED_UCP)] {
+        let report = veritar::verify_with_report(&path, &options().allow_unknown(), &mut KnownSecrets::default());
+        let mut json = Vec::new();
+        report.unwrap().write_json(&mut json).unwrap();
+        assert_eq!(without_times(&json), report_of(&["verify", "--allow-unknown", &path]), "{path}");
+    }
+}
+
+#[test]
+fn an_audit_has_the_report_of_the_command() {
+    let shell = Shell::new(SHELF);
+    let shelf = shell.ok("printf %s $PWD/b");
+    for (paths, verdict) in [
+        (vec![at("cluster")], Readiness::Ready),
+        (vec![shelf.clone()], Readiness::NotReady),
+        (vec![at("cluster"), shelf], Readiness::Ready),
+    ] {
+        let options = AuditOptions::new(options()).max_age(Duration::from_hours(48));
+        let audit = veritar::audit(&paths, &options, &mut KnownSecrets::default()).unwrap();
+        assert_eq!(audit.verdict(), verdict, "{audit:#?}");
+
+        let mut arguments = vec!["audit", "--max-age", "48h"];
+        arguments.extend(paths.iter().map(String::as_str));
+        let expected = report_of(&arguments);
+        let mut json = Vec::new();
+        audit.write_json(&mut json).unwrap();
+        assert_eq!(without_times(&json), expected, "{paths:?}");
+
+        for (subjects, key) in [(audit.clusters(), "sets"), (audit.series(), "series")] {
+            assert_eq!(subjects.len(), expected[key].as_array().map_or(0, Vec::len));
+            for (index, subject) in subjects.iter().enumerate() {
+                let reported = &expected[key][index];
+                assert_eq!(reported["verdict"], subject.verdict().as_str());
+                let commands = reported["steps"].as_array().unwrap().iter().map(|step| step["command"].as_str());
+                assert!(commands.eq(subject.steps().iter().map(|step| step.command())), "{}", subject.name());
+            }
+        }
+    }
+}
+
+#[test]
+fn a_missing_directory_keeps_an_audit_from_being_ready() {
+    let paths = [at("cluster"), at("unmounted")];
+    let audit = veritar::audit(paths, &AuditOptions::new(options()), &mut KnownSecrets::default()).unwrap();
+    assert_eq!(audit.verdict(), Readiness::Undecided);
+    assert!(audit.unread()[0].contains("unmounted"), "{audit:?}");
+}
