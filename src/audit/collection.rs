@@ -43,7 +43,7 @@ pub struct BackupCollection<'a> {
 /// Returns the members of an archive, if a verification has recorded them.
 pub type MemberLists<'a> = &'a dyn Fn(&ArchivePath) -> Option<StoredList>;
 
-/// What an audit uses besides the records of the existing archives.
+/// The sources that an audit uses besides the records of the existing archives.
 #[derive(Default)]
 pub struct AuditSources<'a> {
     /// The results of earlier audits.

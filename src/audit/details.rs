@@ -6,6 +6,9 @@ use veritar_history::{Census, Essentials, Facts};
 /// Receives the path of a file, and its SHA-256 if the archive has its content.
 pub(crate) type ReceiveFile<'a> = &'a mut dyn FnMut(&[u8], Option<[u8; 32]>);
 
+/// The members of the archive were not recorded, or cannot be read.
+pub(crate) struct NoMemberList;
+
 /// The facts that the summary of a record lacks. Each method takes the index of the record, and returns `None` if the
 /// fact is unknown.
 pub(crate) trait Details {
@@ -21,8 +24,8 @@ pub(crate) trait Details {
     fn essentials(&self, index: usize) -> Option<Essentials>;
 
     /// Passes each file to `receive`, including those that an incremental archive only lists.
-    fn files(&self, _index: usize, _receive: ReceiveFile<'_>) -> Option<()> {
-        None
+    fn for_each_file(&self, _index: usize, _receive: ReceiveFile<'_>) -> Result<(), NoMemberList> {
+        Err(NoMemberList)
     }
 }
 

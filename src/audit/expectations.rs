@@ -19,7 +19,7 @@ use crate::ordinary::overlap;
 use crate::receipts::{self, SeriesMember, add_receipts};
 use crate::record::DATED_BY_CONTENT;
 
-/// What the user expects of the newest backups.
+/// Checks the newest backups against the limits and tables of the user.
 #[derive(Debug)]
 pub struct SeriesExpectations {
     max_age: Option<SignedDuration>,
@@ -123,7 +123,7 @@ impl SeriesExpectations {
         // A time in the future would make the series look recent until then, so the next source takes its place.
         let latest = now.max(Timestamp::now().as_second()).saturating_add(CLOCK_TOLERANCE.as_secs());
         let is_misdated = in_series.is_some_and(|time| time.start.as_second() > latest);
-        let in_series = in_series.filter(|_| !is_misdated).map(|time| time.end.as_second());
+        let in_series = if is_misdated { None } else { in_series.map(|time| time.end.as_second()) };
         let plausible = |time: Option<i64>| time.filter(|time| *time <= latest);
         let time = plausible(outcome.backup_time())
             .or(in_series)

@@ -104,7 +104,9 @@ fn compare(
             Sighting { archive: record.source.clone(), sequence: to_u64(position), time: time.unwrap_or_default() },
             choices,
         );
-        recorded.iter_mut().for_each(|recorded| recorded.reveal(&census));
+        if let Some(recorded) = &mut recorded {
+            recorded.reveal(&census);
+        }
     }
     let Some(recorded) = recorded else { return (own.reported().cloned().collect(), own) };
 
@@ -144,7 +146,9 @@ pub(crate) fn findings(losses: &[Loss], newest: &str, series: &str, records: &[A
         }
         findings.push(finding);
     }
-    if let Some(last) = findings.last_mut().filter(|_| losses.len() > MAX_NAMED) {
+    if let Some(last) = findings.last_mut()
+        && losses.len() > MAX_NAMED
+    {
         last.message += &format!("; {} more items were lost", losses.len() - MAX_NAMED);
     }
     findings

@@ -13,7 +13,7 @@ use veritar_history::{BackupFile, Essentials, Facts, Grouping};
 use veritar_io::ArchivePath;
 use veritar_verify::{ListTarget, ListedFile, PendingList, StoredList, StoredMember};
 
-use crate::details::{Details, ReceiveFile};
+use crate::details::{Details, NoMemberList, ReceiveFile};
 use crate::ordinary::COMPARED_BACKUPS;
 use crate::packed::PackedRecords;
 
@@ -104,8 +104,9 @@ impl Details for AuditDetails<'_> {
         self.records.get(index)?.profile().and_then(|_| self.packed.essentials(index))
     }
 
-    fn files(&self, index: usize, receive: ReceiveFile<'_>) -> Option<()> {
-        let record = self.records.get(index).filter(|record| !record.is_deleted && record.profile().is_some())?;
+    fn for_each_file(&self, index: usize, receive: ReceiveFile<'_>) -> Result<(), NoMemberList> {
+        let record = self.records.get(index).filter(|record| !record.is_deleted && record.profile().is_some());
+        let list = record.and_then(|record| (self.members)(&record.source)).ok_or(NoMemberList)?;
         let receive = RefCell::new(receive);
         let mut add_member = |member: &StoredMember<'_>| {
             if member.entry.kind.is_file() || member.entry.kind == EntryKind::Hardlink {
@@ -114,6 +115,7 @@ impl Details for AuditDetails<'_> {
             ControlFlow::Continue(())
         };
         let add_unchanged = |path: &[u8]| receive.borrow_mut()(path, None);
-        (self.members)(&record.source)?.replay_with_unchanged(None, &mut add_member, &add_unchanged).ok().map(drop)
+        list.replay_with_unchanged(None, &mut add_member, &add_unchanged).map_err(|_| NoMemberList)?;
+        Ok(())
     }
 }

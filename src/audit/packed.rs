@@ -191,7 +191,9 @@ pub fn summarize(mut record: ArchiveRecord) -> ArchiveRecord {
             facts.required = RequiredFiles::default();
         }
         facts.profile.take_if(|_| is_of_cluster);
-        facts.profile.iter_mut().for_each(|profile| profile.essentials = Essentials::default());
+        if let Some(profile) = &mut facts.profile {
+            profile.essentials = Essentials::default();
+        }
     }
     let facts = Some(Facts { packaging: Some(record.packaging().into_owned()), ..record.facts().into_owned() });
     let mut findings = essential_findings(record.findings);

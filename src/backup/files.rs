@@ -38,7 +38,9 @@ impl FileSelection {
     /// Returns a scope that has these exclusions, and no paths yet.
     pub(crate) fn scope(&self) -> Scope {
         let mut scope = Scope::default();
-        self.typed.iter().for_each(|pattern| scope.add_exclusion(pattern));
+        for pattern in &self.typed {
+            scope.add_exclusion(pattern);
+        }
         if self.one_file_system {
             scope.set_one_file_system();
         }
@@ -264,7 +266,9 @@ impl Product for FilesBackup {
         self.roots.retain(|(path, _)| !sidecars.contains(path));
 
         let mut scope = self.selection.scope();
-        self.roots.iter().for_each(|(path, _)| scope.add_path(path.as_os_str().as_encoded_bytes()));
+        for (path, _) in &self.roots {
+            scope.add_path(path.as_os_str().as_encoded_bytes());
+        }
         let paths: Vec<String> = self.roots.iter().map(|(path, _)| escaped_path(path).to_string()).collect();
         Ok(Inspection {
             name: dated_archive_name(&self.name, &context.now),

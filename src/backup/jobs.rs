@@ -12,7 +12,7 @@ use veritar_history::Baseline;
 use veritar_history::document::{DatabaseIdentity, Jobs, PathPresence, Receipt, Standing};
 
 use crate::naming::command_series;
-use crate::publish::{History, Retention};
+use crate::publish::{Retention, StoredReceipts};
 use crate::series::JoinedSeries;
 
 /// Records the job in `receipt`, and warns if a new job leaves out something that the previous one included.
@@ -51,7 +51,7 @@ pub fn join_job(
 
 /// Warns if a backup without `--name` starts a series only because a date or a glob has changed its paths. Such series
 /// are not joined, because they may also be those of two jobs.
-pub(crate) fn warn_about_changing_paths(receipt: &mut Receipt, history: &History, directory: &Path) {
+pub(crate) fn warn_about_changing_paths(receipt: &mut Receipt, history: &StoredReceipts, directory: &Path) {
     let is_left_behind = |earlier: &&Receipt| {
         let decision = history.decisions.on(&earlier.family);
         let is_undecided = decision.ended.is_none() && decision.continued_as.is_none();

@@ -144,7 +144,7 @@ pub use ping::{PingEvent, PingUrl};
 pub use pipeline::{BackupOptions, BackupResult, OnFailure, Preview, back_up, preview};
 pub use product::{PlannedStep, Product, rules_for};
 pub use publish::{
-    Expired, Files, History, Pruner, PublishError, Readers, Retention, Target, TargetDirectory, held_archives,
+    Expired, Files, Pruner, PublishError, Readers, Retention, StoredReceipts, Target, TargetDirectory, held_archives,
     is_partial_name, write_refusal_report,
 };
 pub use receipt::receipt_of_refusal;

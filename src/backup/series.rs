@@ -17,7 +17,7 @@ use veritar_history::document::{
 };
 
 use crate::naming::hostname;
-use crate::publish::History;
+use crate::publish::StoredReceipts;
 
 /// The maximum number of former host names in a receipt. The list helps to detect clones, even after the older receipts
 /// are pruned: if `web1` seems renamed to `web2` but then writes another backup, `web2` must be a clone.
@@ -67,7 +67,7 @@ pub struct JoinedSeries {
 pub fn join_series(
     receipt: &mut Receipt,
     machine: Option<Machine>,
-    history: &History,
+    history: &StoredReceipts,
     directory: &Path,
 ) -> JoinedSeries {
     receipt.machine = None;
@@ -109,14 +109,14 @@ pub fn join_series(
 
 /// Returns the series of the new `receipt`, and the series of each receipt in `history`. They are computed together,
 /// because the series of one receipt can depend on the other receipts.
-fn series_ids(receipt: &Receipt, history: &History) -> (SeriesId, Vec<SeriesId>) {
+fn series_ids(receipt: &Receipt, history: &StoredReceipts) -> (SeriesId, Vec<SeriesId>) {
     let mut ids = history.decisions.ids(history.receipts.iter().chain([receipt]));
     let new_id = ids.pop().unwrap_or_default();
     (new_id, ids)
 }
 
 /// Sets the series name and the next sequence number in `receipt`. The user may have renamed the series.
-fn set_series(receipt: &mut Receipt, series_name: &str, history: &History) {
+fn set_series(receipt: &mut Receipt, series_name: &str, history: &StoredReceipts) {
     history.decisions.current_name(series_name).clone_into(&mut receipt.family);
     receipt.sequence = history.next_sequence(&receipt.family);
 }
@@ -162,7 +162,7 @@ impl<'h> Placement<'h> {
 }
 
 /// Chooses the series and the lineage of a backup that `machine` writes, and records both in `receipt`.
-fn place_host(receipt: &mut Receipt, mut machine: Machine, history: &History, directory: &Path) {
+fn place_host(receipt: &mut Receipt, mut machine: Machine, history: &StoredReceipts, directory: &Path) {
     let all_lineages = history.decisions.lineages(history.receipts.iter());
     let mut candidates = Vec::new();
     for series_name in candidate_series(receipt, &machine, history) {
@@ -205,7 +205,7 @@ fn place_host(receipt: &mut Receipt, mut machine: Machine, history: &History, di
 /// Returns the existing series of this machine identifier that the backup may continue. For `command/web2/shop`, these
 /// are that series itself, which comes first, and series that differ only in the host name, such as
 /// `command/web1/shop`.
-fn candidate_series<'h>(receipt: &Receipt, machine: &Machine, history: &'h History) -> Vec<&'h str> {
+fn candidate_series<'h>(receipt: &Receipt, machine: &Machine, history: &'h StoredReceipts) -> Vec<&'h str> {
     let decisions = &history.decisions;
     let own_series_name = decisions.current_name(&receipt.family);
     let pattern = SeriesPattern::of(receipt, &machine.host);
@@ -336,7 +336,7 @@ fn warn_about_abandoned_series(
     receipt: &mut Receipt,
     series: &SeriesId,
     others: &[(&Receipt, &SeriesId)],
-    history: &History,
+    history: &StoredReceipts,
     directory: &Path,
 ) {
     let mut archive_counts = BTreeMap::<&str, usize>::new();

@@ -150,7 +150,9 @@ mod tests {
         for proved in pairs {
             let (suspect, lost, gap) = (1..3, 4..5, 2);
             let mut proof = Proof::default();
-            proved.iter().for_each(|range| proof.mark(range.clone(), Condition::Proved));
+            for range in proved.iter() {
+                proof.mark(range.clone(), Condition::Proved);
+            }
             proof.mark(suspect.clone(), Condition::Suspect);
             proof.mark(lost.clone(), Condition::Damaged);
             proof.add_gap(gap);

@@ -152,7 +152,7 @@ impl<'a> SplitPath<'a> {
             }
             let rest = path.get(start..).unwrap_or_default();
             let id = uuid_at(rest).or((id_start == Some(start) || is_hexadecimal_id(run)).then_some(run));
-            let address = private_address_at(rest).filter(|_| splitter.char_before(start) != '.');
+            let address = if splitter.char_before(start) != '.' { private_address_at(rest) } else { None };
             match (id, address) {
                 (Some(id), _) => splitter.add_field(start, id, FieldKind::Id),
                 (None, Some(address)) => splitter.add_word(start, address),

@@ -126,7 +126,9 @@ impl ProbeRunner {
     /// Passes a hole of a sparse member to all probes, as zeros.
     pub fn hole(&mut self, bytes: u64) {
         if self.is_active() {
-            zeros(bytes).for_each(|piece| self.data(&piece));
+            for piece in zeros(bytes) {
+                self.data(&piece);
+            }
         }
     }
 

@@ -178,7 +178,9 @@ fn add_network_settings(state: &Map<String, Value>, result: &mut ProbeResult) {
     }
     let pools = state.get("DefaultAddressPool").and_then(Value::as_array).into_iter().flatten();
     let pools: Vec<&str> = pools.filter_map(Value::as_str).collect();
-    if let Some(size) = number("SubnetSize").filter(|_| !pools.is_empty()) {
+    if let Some(size) = number("SubnetSize")
+        && !pools.is_empty()
+    {
         result.add_fact("address-pools", pools.join(","));
         result.add_fact("subnet-size", size.to_string());
     }

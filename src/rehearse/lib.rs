@@ -243,7 +243,9 @@ impl Rehearsal {
 
     /// Reports a `table` whose rows a later part of the dump drops, unless the user accepts that.
     fn check_overwritten(&mut self, table: Option<&[u8]>, options: &RehearsalOptions) {
-        if let Some(table) = table.filter(|_| !options.repeated.lowered.contains(&&code::SQL_OVERWRITTEN)) {
+        if let Some(table) = table
+            && !options.repeated.lowered.contains(&&code::SQL_OVERWRITTEN)
+        {
             let message = format!("the dump loads rows into {}, and then replaces that table", escaped_short(table));
             self.add(&code::SQL_OVERWRITTEN, message);
         }
@@ -339,7 +341,7 @@ impl VerifiedArchive<'_> {
 
     /// Returns the product of the first rule set that applied, or `unknown`.
     pub fn product(&self) -> &str {
-        let rules = self.outcome.rules.first().filter(|_| !content::is_of_unknown_product(self.outcome));
+        let rules = if content::is_of_unknown_product(self.outcome) { None } else { self.outcome.rules.first() };
         rules.map_or("unknown", |rules| &rules.product)
     }
 

@@ -152,7 +152,9 @@ pub fn write_found(out: &mut dyn TextWriter, found: &[FoundMember], archives: us
         for MetadataChange { property, old, new } in metadata {
             writeln!(out, "           {property} {old} -> {new}")?;
         }
-        if let Some(line) = version.line.as_ref().filter(|_| change != MemberChange::Same) {
+        if let Some(line) = version.line.as_ref()
+            && change != MemberChange::Same
+        {
             writeln!(out, "           line {}: {}", line.number, listed_name(&line.excerpt))?;
         }
         if let Some(archive) = &version.removed_in {

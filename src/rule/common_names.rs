@@ -23,7 +23,10 @@ pub(crate) fn is_only_sign(set: &RuleSet, state: &SetState, files: u64) -> bool 
     let alternatives = detect.all..detect.all + detect.any;
     let matched: Vec<usize> = alternatives.filter(|index| state.detected.get(*index) == Some(&true)).collect();
     let explains_all = |name: &&CommonName| matched.iter().all(|index| name.patterns.contains(index));
-    let Some(name) = detect.common.iter().find(explains_all).filter(|_| !matched.is_empty()) else { return false };
+    if matched.is_empty() {
+        return false;
+    }
+    let Some(name) = detect.common.iter().find(explains_all) else { return false };
 
     let mut confirming = set.rules.iter().enumerate().filter(|(_, rule)| name.confirmed_by.contains(&rule.id));
     let is_confirmed = (name.counts_alone && files <= 1) || confirming.any(|(index, _)| state.has_evidence(index));

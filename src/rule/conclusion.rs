@@ -105,7 +105,9 @@ impl RuleEvaluator {
             claim.has_probe && compares_checksums && applied.contains(&(claim.set, claim.root))
         };
         for fault in self.lists.compare(&files, |claims| !claims.iter().any(is_left_to_rules)) {
-            if let Some((list, _)) = fault.member.as_ref().filter(|_| fault.further > 0) {
+            if let Some((list, _)) = fault.member.as_ref()
+                && fault.further > 0
+            {
                 evaluation.further_absent_files.push((normalized(list).into_owned(), fault.further));
             }
             findings.add(list_finding(fault, &archive));

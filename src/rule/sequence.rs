@@ -125,7 +125,9 @@ mod tests {
 
     fn gaps(numbers: &[u64]) -> Vec<String> {
         let mut sequences = Sequences::new(1 << 20);
-        numbers.iter().for_each(|number| sequences.add(b"t", *number));
+        for number in numbers.iter() {
+            sequences.add(b"t", *number);
+        }
         sequences.gaps(0).map(|(_, text)| text).collect()
     }
 

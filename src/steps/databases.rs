@@ -50,7 +50,9 @@ impl Dump {
         let is_single_file = archive.packaging().is_single_file();
         let mut found = archive.all_databases();
         if is_single_file {
-            found.iter_mut().for_each(|database| database.member = Database::extracted_name(archive.file_name()));
+            for database in found.iter_mut() {
+                database.member = Database::extracted_name(archive.file_name());
+            }
         }
         let own: BTreeSet<String> = found.iter().map(|database| database.member.clone()).collect();
         for link in earlier.iter().rev() {

@@ -43,7 +43,9 @@ fn needs(archives: &[&ArchiveRecord], options: &UserOptions) -> Vec<String> {
         let packaging = archive.packaging();
         packaging.is_encrypted() || packaging.is_directory() || archive.databases.iter().any(|dump| dump.is_packed)
     };
-    if let Some(option) = options.unrepeatable_secret.filter(|_| archives().any(may_need_secret)) {
+    if let Some(option) = options.unrepeatable_secret
+        && archives().any(may_need_secret)
+    {
         needs.push(format!("the passphrase; add your `{option}` to each command of veritar, as it is not shown here"));
     } else if options.secrets.is_empty() && archives().any(needs_passphrase) {
         needs.push("the passphrase; veritar asks for it, unless you add `--passphrase-file FILE`".to_owned());
@@ -61,7 +63,9 @@ fn extraction(archives: &[&ArchiveRecord], target: &str, options: &UserOptions) 
     let is_encrypted = archives.iter().any(|archive| archive.packaging().is_encrypted());
     let mut reading =
         if is_encrypted { Reading::decrypting(archives, options) } else { Reading::of(archives, options) };
-    archives.iter().copied().flat_map(accepted_findings).for_each(|code| reading.accept(code));
+    for code in archives.iter().copied().flat_map(accepted_findings) {
+        reading.accept(code);
+    }
     let source = Source::Backups(archives.iter().map(|archive| archive.source.clone()).collect());
     Extraction { source, target: target.to_owned(), reading }
 }

@@ -109,7 +109,9 @@ impl FactCollector {
         if let Some(changes) = &mut self.duplicity_changes {
             changes.add_entry(entry);
         }
-        self.profile.iter_mut().for_each(|profile| profile.add_entry(entry));
+        if let Some(profile) = &mut self.profile {
+            profile.add_entry(entry);
+        }
     }
 
     /// Adds what the content check has found in the member at `path`.
@@ -136,7 +138,9 @@ impl FactCollector {
             if let Some(survey) = &mut survey {
                 survey.add_unchanged(&directory, name);
             }
-            self.profile.iter_mut().for_each(|profile| profile.add_unchanged(&directory, name));
+            if let Some(profile) = &mut self.profile {
+                profile.add_unchanged(&directory, name);
+            }
         });
     }
 
@@ -169,7 +173,9 @@ impl FactCollector {
         let paths = self.census.paths.take();
         let (mut census, volatile_bytes) = std::mem::take(&mut self.census).finish().filter(|_| is_complete).unzip();
         let has_encrypted_names = self.has_encrypted_content || packaging.is_encrypted();
-        census.iter_mut().for_each(|census| census.is_confidential = has_encrypted_names);
+        if let Some(census) = &mut census {
+            census.is_confidential = has_encrypted_names;
+        }
         Facts {
             census: census.map(Box::new),
             profile: self.profile.take().filter(|_| is_complete).map(|taker| Box::new(taker.finish())),
@@ -196,7 +202,7 @@ impl FactCollector {
         let mut signs = LossSigns::default();
         for finding in ungraded {
             // A single file is read like an archive with one member, whose path means nothing.
-            let entry = finding.location.entry.as_deref().filter(|_| format != Some(Format::File));
+            let entry = if format != Some(Format::File) { finding.location.entry.as_deref() } else { None };
             let member = normalized(entry.unwrap_or_default());
             let is_about_absence = finding.code == &code::CHECKSUM_MISSING;
             let further = if is_about_absence { self.further_absent_files.remove(&*member) } else { None };

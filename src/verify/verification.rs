@@ -137,7 +137,9 @@ fn read_without_sidecars(
         }
         if evaluator.needs_unlock_key() {
             let keys = secrets.unlock_keys().map_err(Error::Secret)?;
-            survey.iter_mut().for_each(|survey| survey.set_unlock_keys(&keys));
+            if let Some(survey) = survey {
+                survey.set_unlock_keys(&keys);
+            }
             evaluator.set_unlock_keys(keys);
         }
     }

@@ -5,7 +5,7 @@ use std::os::unix::fs::{MetadataExt as _, PermissionsExt as _, chown};
 
 use support::launch::tool;
 use support::{NOBODY, Need, as_nobody, has_root, programs, skip};
-use veritar_backup::{History, Retention, TargetDirectory};
+use veritar_backup::{Retention, StoredReceipts, TargetDirectory};
 use veritar_verify::HashAlgorithms;
 
 use super::publish::{LOCK, manifest, names};
@@ -35,7 +35,7 @@ fn files_of_other_users_do_not_block_a_run() {
         // The receipt of the newest archive cannot be read, so d is the newest one.
         let folder = TargetDirectory::lock(target.path()).unwrap();
         assert_eq!(folder.next_sequence(&"f".into()).unwrap(), 5);
-        let unreadable = History::read(&folder.path().into()).unwrap().unreadable;
+        let unreadable = StoredReceipts::read(&folder.path().into()).unwrap().unreadable;
         let errors: String = unreadable.iter().map(ToString::to_string).collect();
         assert!(errors.starts_with("failed to read"), "{errors}");
         assert!(errors.contains("/other.manifest.json: Permission denied"), "{errors}");

@@ -6,7 +6,7 @@ use std::path::Path;
 use support::launch::run;
 use support::{by_tier, is_nightly};
 use veritar_backup::{
-    ArchiveEncoding, BackupOptions, BackupResult, Compression, History, Retention, SeipdVersion, back_up,
+    ArchiveEncoding, BackupOptions, BackupResult, Compression, Retention, SeipdVersion, StoredReceipts, back_up,
 };
 use veritar_core::{KnownSecrets, Secret};
 use veritar_history::document::{Boot, Machine, Receipt};
@@ -462,7 +462,7 @@ fn a_month_of_changes_loses_no_series() {
             for (machine, (newest, _)) in &last_good {
                 assert!(folder.join(newest).exists(), "seed {seed}, {night}: {event:?}: {newest} of {machine} is gone");
             }
-            let receipts: Vec<Receipt> = History::read(&folder.into()).unwrap().receipts;
+            let receipts: Vec<Receipt> = StoredReceipts::read(&folder.into()).unwrap().receipts;
             assert!(receipts.iter().all(|receipt| folder.join(&receipt.archive).exists()));
         }
         for (newest, passphrase) in last_good.values() {

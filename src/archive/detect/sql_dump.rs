@@ -328,7 +328,10 @@ impl<'a> Preamble<'a> {
             return Some(SqlStart { program: SqlProgram::MariadbDump, message: None, offset: Some(text_offset) });
         }
         // A script can begin with any statement. A more usual one must follow, because prose can begin alike.
-        let (offset, line) = self.other_line.filter(|_| self.has_later_statement)?;
+        let (offset, line) = self.other_line?;
+        if !self.has_later_statement {
+            return None;
+        }
         let dialects = [SqlProgram::PgDump, SqlProgram::MysqlDump, SqlProgram::Sqlite];
         let is_sql = line.starts_with(b"/*!") || dialects.iter().any(|dialect| dialect.begins_statement(line));
         is_sql.then_some(SqlStart { program: SqlProgram::Unknown, message: None, offset: Some(offset) })

@@ -92,13 +92,17 @@ mod tests {
         let text = b"Yfile\0Nold\0Ddir\0Ra\0Tb\0Q?\0Y\0\0";
         for size in [1, 2, 3, text.len()] {
             let mut list = Dumpdir::default();
-            text.chunks(size).for_each(|bytes| list.feed(bytes));
+            for bytes in text.chunks(size) {
+                list.feed(bytes);
+            }
             assert!(list.is_complete());
             let counts = (list.archived, list.unchanged, list.directories, list.renames, list.malformed);
             assert_eq!(counts, (1, 1, 1, 2, 2));
         }
         let mut trailing = Dumpdir::default();
-        b"Yfile\0\0data".chunks(1).for_each(|bytes| trailing.feed(bytes));
+        for bytes in b"Yfile\0\0data".chunks(1) {
+            trailing.feed(bytes);
+        }
         assert_eq!(trailing.malformed, 1);
         let mut incomplete = Dumpdir::default();
         incomplete.feed(b"Yfile\0");

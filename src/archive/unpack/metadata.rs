@@ -176,7 +176,9 @@ impl MetadataReader {
     /// users that do not exist on this machine. The text counts only if owners are restored by name.
     fn acl(&self, entry: &Entry<'_>, name: &[u8], text_name: &[u8], warn: &dyn Fn(UnpackWarning)) -> Option<Vec<u8>> {
         let prefers_text = self.owners == Some(OwnerSource::Name) && attribute_value(entry, text_name).is_some();
-        if let Some(binary) = attribute_value(entry, name).filter(|_| !prefers_text) {
+        if let Some(binary) = attribute_value(entry, name)
+            && !prefers_text
+        {
             return Some(binary.to_vec());
         }
         let text = attribute_value(entry, text_name)?;

@@ -70,7 +70,9 @@ mod tests {
 
     fn is_index(bytes: &[u8], piece: usize) -> bool {
         let mut index = PixzIndex::default();
-        bytes.chunks(piece).for_each(|piece| index.update(piece));
+        for piece in bytes.chunks(piece) {
+            index.update(piece);
+        }
         index.is_complete()
     }
 

@@ -43,7 +43,9 @@ impl ReadMembers {
     pub(crate) fn add(&mut self, range: Range<u64>, common: &Common, sums: Sums) -> u64 {
         let (names, name_start) =
             ([&*common.name, common.unicode_name.as_deref().unwrap_or_default()], self.names.len());
-        names.iter().for_each(|name| self.names.extend_from_slice(name));
+        for name in names.iter() {
+            self.names.extend_from_slice(name);
+        }
         let name_bytes = names.map(|name| u16::try_from(name.len()).unwrap_or(u16::MAX));
         let Common { method, needed_version, is_encrypted, .. } = *common;
         self.members.push(ReadMember { range, sums, name_start, name_bytes, method, needed_version, is_encrypted });

@@ -15,7 +15,7 @@ use veritar_history::document::{ArchiveRecord, Overall, Unverified};
 use veritar_history::{AgeLimit, AgeOrigin, BackupTime, CLOCK_TOLERANCE, Schedule, SeriesTable, TimeSource};
 
 use super::clusters::Cluster;
-use super::history::History;
+use super::history::ClusterHistory;
 use super::images;
 use super::selection::{self, Candidates};
 use crate::cluster::BackupSet;
@@ -46,7 +46,7 @@ pub(crate) fn check_cluster(
     let kinds = expected_parts(records, cluster, options);
     let parts = candidates.newest_set(&kinds);
     let times = selection::times(records, &cluster.archives, options.restore_time);
-    let history = History::new(records, &cluster.archives, &times);
+    let history = ClusterHistory::new(records, &cluster.archives, &times);
     let rehearsed = last_rehearsed(records, &cluster.archives);
 
     let mut checks = SetChecks { history: &history, records, parts: &parts, options, findings: Vec::new() };
@@ -214,7 +214,7 @@ fn is_other_cluster(first: &ArchiveRecord, other: &ArchiveRecord) -> bool {
 
 /// Collects the findings about one backup set.
 struct SetChecks<'a> {
-    history: &'a History<'a>,
+    history: &'a ClusterHistory<'a>,
     records: &'a [ArchiveRecord],
     parts: &'a [Part],
     options: &'a AuditOptions,

@@ -18,7 +18,7 @@ use crate::part::Part;
 const MAX_COMPARED: usize = 9;
 
 /// The passing archives of one cluster, including deleted ones, oldest first.
-pub(crate) struct History<'a> {
+pub(crate) struct ClusterHistory<'a> {
     records: &'a [ArchiveRecord],
     passed: Vec<&'a ArchiveRecord>,
     /// The record index of each of `passed`.
@@ -60,7 +60,7 @@ impl Measure {
     }
 }
 
-impl<'a> History<'a> {
+impl<'a> ClusterHistory<'a> {
     /// Creates the history of `archives`, which are indexes into `records`. `times` has the time for each index.
     pub(crate) fn new(
         records: &'a [ArchiveRecord],

@@ -68,13 +68,17 @@ pub(crate) fn join_images(clusters: &mut Vec<Cluster>, records: &[ArchiveRecord]
     };
     for position in (0..clusters.len()).rev() {
         let has_only_images = clusters[position].records(records).all(|record| record.part() == Some(PartKind::Images));
-        let Some(images) = newest(&clusters[position], PartKind::Images).filter(|_| has_only_images) else { continue };
+        if !has_only_images {
+            continue;
+        }
+        let Some(images) = newest(&clusters[position], PartKind::Images) else { continue };
         // A registry that has moved to a bucket still has the archives of its old volume.
         let is_wanted_by = |cluster: &Cluster| {
             is_storage(images) || cluster.records(records).all(|record| record.part() != Some(PartKind::Images))
         };
         let is_owner = |other: &usize| {
-            let metadata = newest(&clusters[*other], PartKind::Dtr).filter(|_| is_wanted_by(&clusters[*other]));
+            let metadata =
+                if is_wanted_by(&clusters[*other]) { newest(&clusters[*other], PartKind::Dtr) } else { None };
             metadata.is_some_and(|metadata| are_of_same_registry(metadata, images))
         };
         if let [owner] = (0..clusters.len()).filter(is_owner).collect::<Vec<_>>()[..] {

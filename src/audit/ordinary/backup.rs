@@ -155,7 +155,10 @@ fn bad_members(record: &ArchiveRecord) -> Option<Vec<String>> {
         .iter()
         .filter(|finding| finding.severity == Severity::Error && !doubts_only_completeness(finding));
     let member = |finding: &Finding| {
-        let path = finding.entry.clone().filter(|_| Area::of_id(&finding.code) != Area::Entry)?;
+        if Area::of_id(&finding.code) == Area::Entry {
+            return None;
+        }
+        let path = finding.entry.clone()?;
         Some(escaped_short(&path.into_bytes().ok()?))
     };
     let mut members: Vec<String> = errors.map(member).collect::<Option<_>>()?;

@@ -42,7 +42,10 @@ pub(super) fn find(
     zone: &TimeZone,
 ) -> BTreeMap<usize, ChainGap> {
     let listing = |backup: &Backup| {
-        let record = records.get(backup.record?).filter(|_| backup.condition == Condition::Intact)?;
+        let record = records.get(backup.record?)?;
+        if backup.condition != Condition::Intact {
+            return None;
+        }
         record.facts.as_ref()?.listing.as_deref()
     };
     let increments = || {

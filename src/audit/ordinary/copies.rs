@@ -32,14 +32,14 @@ fn existing<'a>(group: &Group<'a>) -> impl Iterator<Item = (usize, &'a ArchiveRe
 
 /// How well a series shows its history. Of two with the same file, the better one has the original.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
-struct Standing {
+struct ClaimToOriginal {
     has_own_files: bool,
     is_dated: bool,
     /// The number of different files that exist.
     versions: usize,
 }
 
-impl Standing {
+impl ClaimToOriginal {
     fn of(group: &Group<'_>, links: &BTreeSet<String>) -> Self {
         let versions: BTreeSet<_> = existing(group).map(|(_, record)| FileIdentity::of(record)).collect();
         let has_own_files = existing(group).any(|(_, record)| !links.contains(&record.source));
@@ -51,13 +51,13 @@ impl Standing {
 struct Original<'a> {
     index: usize,
     record: &'a ArchiveRecord,
-    standing: Standing,
+    standing: ClaimToOriginal,
     is_newest: bool,
 }
 
 impl Original<'_> {
     /// Whether `twin` is only another name for this archive. It has the same bytes, and its series has this `standing`.
-    fn has_alias(&self, twin: &ArchiveRecord, standing: Standing) -> bool {
+    fn has_alias(&self, twin: &ArchiveRecord, standing: ClaimToOriginal) -> bool {
         if standing >= self.standing || twin.verdict != self.record.verdict {
             return false;
         }
@@ -79,7 +79,7 @@ impl Original<'_> {
 pub(super) fn aliases(groups: &[&Group<'_>], links: &BTreeSet<String>) -> BTreeMap<usize, usize> {
     let mut originals = BTreeMap::<FileIdentity<'_>, Vec<Original<'_>>>::new();
     for group in groups {
-        let standing = Standing::of(group, links);
+        let standing = ClaimToOriginal::of(group, links);
         let newest = existing(group).last().map(|(_, record)| FileIdentity::of(record));
         for (index, record) in existing(group) {
             let identity = FileIdentity::of(record);
@@ -90,7 +90,7 @@ pub(super) fn aliases(groups: &[&Group<'_>], links: &BTreeSet<String>) -> BTreeM
 
     let mut aliases = BTreeMap::new();
     for group in groups.iter().filter(|group| !group.is_declared) {
-        let standing = Standing::of(group, links);
+        let standing = ClaimToOriginal::of(group, links);
         let with_original = |(index, record): (usize, &ArchiveRecord)| {
             let twins = originals.get(&FileIdentity::of(record))?;
             Some((index, twins.iter().find(|original| original.has_alias(record, standing))?.index))

@@ -26,7 +26,7 @@ const ABOUT_SCHEDULES: [&Code; 3] = [&code::AUDIT_TOO_OLD, &code::AUDIT_MISSED, 
 pub struct Draft {
     /// The table, unless no pattern describes the series.
     pub table: Option<SeriesTable>,
-    /// What the user has to decide.
+    /// Each comment names a decision that is left to the user.
     comments: Vec<String>,
 }
 

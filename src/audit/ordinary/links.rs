@@ -59,7 +59,10 @@ fn sample(record: Option<&ArchiveRecord>) -> Option<&Sample> {
 /// Lets the backup at `position` skip the deleted and damaged increments whose changes it repeats. A differential
 /// backup does that for all, and one of a lower level for some.
 fn skip_superseded(backups: &mut [Backup], records: &[Option<&ArchiveRecord>], position: usize) {
-    let Some(own) = sample(records[position]).filter(|_| backups[position].confirmed_base().is_none()) else { return };
+    let Some(own) = sample(records[position]) else { return };
+    if backups[position].confirmed_base().is_some() {
+        return;
+    }
     // Older files prove nothing, because a nightly `chown` puts them into every increment.
     let changes_in = |link: usize| {
         let previous = backups[..link].iter().rfind(|backup| !backup.is_copy)?.start()?;

@@ -133,11 +133,13 @@ fn is_in_lost_directory(path: &HashedPath, last: &Backup, next: &Backup, details
 /// Looks up the name of a file in an encrypted archive, whose stored profile has only hashes.
 fn name_in(backup: &Backup, hashed: &HashedPath, details: &dyn Details) -> Option<String> {
     let mut name = None;
-    details.files(backup.record?, &mut |path, _| {
-        if name.is_none() && HashedPath::of(path) == *hashed {
-            name = Some(stable_path(path));
-        }
-    })?;
+    details
+        .for_each_file(backup.record?, &mut |path, _| {
+            if name.is_none() && HashedPath::of(path) == *hashed {
+                name = Some(stable_path(path));
+            }
+        })
+        .ok()?;
     name
 }
 
@@ -146,40 +148,50 @@ pub(super) fn ordinary(backups: &[&Backup], details: &dyn Details, losses: &[Los
     let [earlier @ .., previous, newest] = backups.last_chunk::<COMPARED_BACKUPS>()?;
     let hasher = RandomState::new();
     let mut present = HashSet::new();
-    details.files(newest.record?, &mut |path, _| {
-        present.extend((present.len() < MAX_MEMBERS).then(|| hasher.hash_one(normalized(path))));
-    })?;
+    details
+        .for_each_file(newest.record?, &mut |path, _| {
+            present.extend((present.len() < MAX_MEMBERS).then(|| hasher.hash_one(normalized(path))));
+        })
+        .ok()?;
     if present.len() >= MAX_MEMBERS {
         return None;
     }
 
     let mut vanished = BTreeMap::new();
     let mut kept = Vec::new();
-    details.files(previous.record?, &mut |path, digest| {
-        let (path, hash) = (normalized(path), hasher.hash_one(normalized(path)));
-        if present.contains(&hash) {
-            kept.extend((kept.len() < MAX_MEMBERS).then_some(hash));
-        } else if vanished.len() < MAX_VANISHED && !is_volatile_path(&path) {
-            vanished.insert(path.into_owned(), digest);
-        }
-    })?;
+    details
+        .for_each_file(previous.record?, &mut |path, digest| {
+            let (path, hash) = (normalized(path), hasher.hash_one(normalized(path)));
+            if present.contains(&hash) {
+                kept.extend((kept.len() < MAX_MEMBERS).then_some(hash));
+            } else if vanished.len() < MAX_VANISHED && !is_volatile_path(&path) {
+                vanished.insert(path.into_owned(), digest);
+            }
+        })
+        .ok()?;
     let amount = if vanished.len() < MAX_VANISHED { "" } else { "at least " };
     let reported: Vec<HashedPath> = losses.iter().map(|loss| HashedPath::of(loss.name.as_bytes())).collect();
     vanished.retain(|path, _| !reported.iter().any(|lost| HashedPath::of(path).is_within(lost)));
     for backup in earlier {
         let mut unconfirmed = Some(std::mem::take(&mut vanished)).filter(|files| !files.is_empty())?;
-        details.files(backup.record?, &mut |path, _| vanished.extend(unconfirmed.remove_entry(&*normalized(path))))?;
+        details
+            .for_each_file(backup.record?, &mut |path, _| vanished.extend(unconfirmed.remove_entry(&*normalized(path))))
+            .ok()?;
     }
 
     // A file has moved if its name or its content has appeared at a new path.
-    kept.iter().for_each(|hash| _ = present.remove(hash));
+    for hash in kept.iter() {
+        present.remove(hash);
+    }
     let mut appeared = HashSet::new();
-    details.files(newest.record?, &mut |path, digest| {
-        if present.contains(&hasher.hash_one(normalized(path))) {
-            appeared.insert(hasher.hash_one(base_name(path)));
-            appeared.extend(digest.map(|digest| hasher.hash_one(digest)));
-        }
-    })?;
+    details
+        .for_each_file(newest.record?, &mut |path, digest| {
+            if present.contains(&hasher.hash_one(normalized(path))) {
+                appeared.insert(hasher.hash_one(base_name(path)));
+                appeared.extend(digest.map(|digest| hasher.hash_one(digest)));
+            }
+        })
+        .ok()?;
     vanished.retain(|path, digest| {
         let has_same_content = digest.is_some_and(|digest| appeared.contains(&hasher.hash_one(digest)));
         !has_same_content && !appeared.contains(&hasher.hash_one(base_name(path)))

@@ -97,7 +97,9 @@ pub(super) fn coordinate(listed: &mut [Series], records: &[ArchiveRecord]) {
         // The other files in an archive, such as certificates, differ between the members.
         let is_one_file = |record: &ArchiveRecord| record.inventory.is_none_or(|members| members.files <= 1);
         let replica = databases(series).pop().and_then(|database| database.replica);
-        if let Some(replica) = replica.filter(|_| series.restored_record(records).is_some_and(is_one_file)) {
+        if let Some(replica) = replica
+            && series.restored_record(records).is_some_and(is_one_file)
+        {
             by_cluster.entry(replica.membership).or_default().push((replica.revision, series));
         }
     }
@@ -105,7 +107,9 @@ pub(super) fn coordinate(listed: &mut [Series], records: &[ArchiveRecord]) {
         // The revision of an outdated snapshot can be the highest, if the cluster has been restored since.
         members.sort_by_key(|(revision, series)| (series.verdict, Reverse(*revision)));
         if let [(_, newest), others @ ..] = &mut members[..] {
-            others.iter_mut().for_each(|(_, other)| other.restored_with = Some(newest.name.clone()));
+            for (_, other) in others.iter_mut() {
+                other.restored_with = Some(newest.name.clone());
+            }
         }
     }
 }

@@ -63,7 +63,7 @@ pub(super) fn sizes(backups: &[Backup]) -> Trend {
     let full = backups.iter().enumerate().filter(|(_, backup)| !backup.is_incremental);
     let samples = full.filter_map(|(position, backup)| {
         // Without a time, the size of what may be an increment never becomes the usual one.
-        let time = backup.start().filter(|_| !backup.has_only_new_files);
+        let time = if backup.has_only_new_files { None } else { backup.start() };
         Some(Sample { position, value: backup.size()?, time })
     });
     follow(samples, shrinkage)

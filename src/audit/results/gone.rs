@@ -11,7 +11,7 @@ use veritar_history::document::ArchiveRecord;
 use veritar_io::{ArchivePath, map_in_parallel};
 use veritar_verify::FoundArchives;
 
-use super::history::{DAMAGED, History, Identity, Sighting, has_gaps, stem_and_content};
+use super::history::{DAMAGED, Identity, PathHistory, PathVersion, has_gaps, stem_and_content};
 use super::storage::ResultStorage;
 use super::traces::{Distinct, StoredFile, Trace, distinct_backups};
 use super::{MAX_AGE, PARALLEL_REQUESTS, ResultEntry, Results, entry_name, file_stem};
@@ -138,7 +138,7 @@ impl Results {
     /// Reads the sightings at the relevant paths, except those of the archives that this run has `seen`.
     fn read_sightings(
         &self,
-        history: &History,
+        history: &PathHistory,
         seen: &BTreeMap<ArchivePath, Identity>,
         is_relevant: &(dyn Fn(&str) -> bool + Sync),
         gone: &mut GoneBackups,
@@ -151,7 +151,7 @@ impl Results {
         self.read_traces(&history.storage, names, gone, |name, json| {
             let file = StoredFile::Sighting(name.to_owned());
             match serde_json::from_slice(json) {
-                Ok(Sighting { path, view, archive }) if is_relevant(&path) && view == self.view(&archive) => {
+                Ok(PathVersion { path, view, archive }) if is_relevant(&path) && view == self.view(&archive) => {
                     Evidence::Trace(Trace::new(path, archive, file))
                 }
                 // An overwritten backup has no other trace.
@@ -224,7 +224,10 @@ impl Results {
         if let Some(catalog) = &self.catalog {
             catalog.forget_deleted(&directories, &found.paths);
         }
-        let Some(history) = self.history.as_ref().filter(|_| found.empty_directories.is_empty()) else { return };
+        if !found.empty_directories.is_empty() {
+            return;
+        }
+        let Some(history) = self.history.as_ref() else { return };
         self.storage.remove_abandoned_files();
         history.storage.remove_abandoned_files();
 

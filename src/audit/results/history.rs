@@ -25,13 +25,13 @@ const SIGHTING_SUFFIX: &str = ".json";
 const CENSUS_SUFFIX: &str = ".census";
 const CONTENT_DIGITS: usize = 32;
 
-pub(super) struct History {
+pub(super) struct PathHistory {
     pub(super) storage: ResultStorage,
 }
 
 /// The content of a sighting's file.
 #[derive(Serialize, Deserialize)]
-pub(super) struct Sighting {
+pub(super) struct PathVersion {
     /// The absolute path or URL of the archive.
     pub(super) path: String,
     /// Identifies the part of the file or directory that was verified. It is empty for the whole.
@@ -88,13 +88,13 @@ pub(super) fn has_gaps(census: &Census) -> bool {
     census.items.values().any(|item| item.kind == ItemKind::Unread)
 }
 
-impl History {
+impl PathHistory {
     pub(super) fn within(results: &ResultStorage) -> io::Result<Self> {
         Ok(Self { storage: results.subdirectory(DIRECTORY, Readers::Everyone)? })
     }
 
     /// Records that an archive was seen. `stem` is the start of the names of all files about its path.
-    pub(super) fn add(&self, stem: &str, mut sighting: Sighting) -> io::Result<()> {
+    pub(super) fn add(&self, stem: &str, mut sighting: PathVersion) -> io::Result<()> {
         if sighting.archive.verdict == Overall::Error {
             return Ok(());
         }

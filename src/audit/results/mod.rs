@@ -24,6 +24,7 @@ mod inputs;
 mod moves;
 mod partition;
 mod reminders;
+mod reuse;
 mod storage;
 mod traces;
 
@@ -34,10 +35,8 @@ use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
 use jiff::{SignedDuration, Timestamp};
 use serde::{Deserialize, Serialize};
-use tracing::debug;
-use veritar_core::{code, hex};
+use veritar_core::hex;
 use veritar_history::SeriesTables;
-use veritar_history::cluster::AuditedArchive as _;
 use veritar_history::document::{ArchiveRecord, Overall, Unverified};
 use veritar_io::{ArchivePath, map_in_parallel};
 use veritar_verify::{FolderChecksums, VerifyOptions};
@@ -45,7 +44,7 @@ use veritar_verify::{FolderChecksums, VerifyOptions};
 use crate::error::AuditError;
 use crate::record::without_secret_names;
 use decay::{IntactFile, IntactFiles, write_stamp};
-use history::{History, Identity, Sighting};
+use history::{Identity, PathHistory, PathVersion};
 use storage::{FirstError, Presence, ResultStorage};
 
 pub use catalog::{Catalog, CatalogEntry, OverviewSettings};
@@ -86,7 +85,7 @@ pub enum Role {
 pub struct Results {
     storage: ResultStorage,
     /// It is `None` if its directory does not exist and cannot be created.
-    history: Option<History>,
+    history: Option<PathHistory>,
     catalog: Option<Arc<Catalog>>,
     intact_files: IntactFiles,
     /// Identifies this run in its entries.
@@ -180,7 +179,7 @@ impl Results {
         if matches!(role, Role::Share(_)) {
             storage.check_writable()?;
         }
-        let history = match History::within(&storage) {
+        let history = match PathHistory::within(&storage) {
             Ok(history) => Some(history),
             Err(_) if storage.lacks(history::DIRECTORY) => None,
             Err(error) => {
@@ -193,7 +192,7 @@ impl Results {
         Ok(Self {
             storage,
             history,
-            catalog: catalog.ok().flatten().filter(|_| reading.inside.is_empty()).map(Arc::new),
+            catalog: if reading.inside.is_empty() { catalog.ok().flatten().map(Arc::new) } else { None },
             intact_files: IntactFiles::default(),
             run: format!("{:016x}", RandomState::new().hash_one(std::process::id())),
             checksums,
@@ -286,20 +285,12 @@ impl Results {
         self.claim(archive, entry, has_no_entry)
     }
 
-    fn log_decision(&self, archive: &ArchivePath, stored: &Stored) {
-        match stored {
-            Stored::Nothing => debug!("{archive}: it has no stored result"),
-            Stored::Outdated(reason, _) => debug!("{archive}: read again: {reason}"),
-            Stored::Current(entry) => match self.why_unsettled(entry) {
-                Some(reason) => debug!("{archive}: read again: {reason}"),
-                None => debug!("{archive}: its stored result of {:.0} applies", entry.time),
-            },
-        }
-    }
-
     /// Adds the report in an entry to the history, unless it is already there. Returns false if that fails.
     fn keep_in_history(&self, archive: &ArchivePath, entry: &ResultEntry) -> bool {
-        let Some(report) = entry.archive.as_ref().filter(|_| !entry.has_history) else { return true };
+        if entry.has_history {
+            return true;
+        }
+        let Some(report) = entry.archive.as_ref() else { return true };
         // With other settings, the report may be about another part of the path. That of an inner archive has no time.
         let is_whole_file = self.inside.is_empty() && report.modified.is_some() && !report.packaging().is_directory();
         !(is_whole_file || entry.settings == self.settings_for(archive)) || self.add_to_history(archive, report)
@@ -423,38 +414,6 @@ impl Results {
         unverified(archive, Unverified::Missing, reason)
     }
 
-    /// Returns whether an entry is final, so that its archive need not be verified again now.
-    fn is_settled(&self, entry: &ResultEntry) -> bool {
-        self.why_unsettled(entry).is_none()
-    }
-
-    fn why_unsettled(&self, entry: &ResultEntry) -> Option<&'static str> {
-        let Some(archive) = &entry.archive else {
-            // The verification never finished. That is final once the archive has been given up.
-            return (entry.attempts < MAX_ATTEMPTS).then_some("an earlier verification has not finished");
-        };
-        let lacks_watched = archive.profile().is_some_and(|profile| !profile.essentials.has_watched(&self.watched));
-        if lacks_watched && self.role != Role::Merge {
-            return Some("its result lacks a watched item");
-        }
-        let is_encrypted = archive.secrets.as_ref().is_some_and(|secrets| secrets.encrypted);
-        // A recent result of a shared audit is reused even if it would otherwise be verified again.
-        let is_of_this_audit = self.role != Role::Alone && entry.age() < MAX_RUN;
-        // An audit accepts an intact archive without rules, and reading it again would not make rules match.
-        let verdict = if archive.lacks_only_rules() { Overall::Pass } else { archive.verdict };
-        let has_unread_sidecar = archive.findings.iter().any(|finding| finding.code == code::SOURCE_NOT_COMPARED.id);
-        match verdict {
-            // Another machine may be able to read the archive, so only the merging run accepts a read error.
-            Overall::Error if !is_of_this_audit || self.role != Role::Merge => Some("it could not be read"),
-            _ if is_of_this_audit => None,
-            Overall::Pass if has_unread_sidecar => Some("a sidecar file was not compared"),
-            // An earlier pass does not show that today's passphrase opens the archive.
-            Overall::Pass if is_encrypted && self.has_changing_secret => Some("the passphrase may have changed"),
-            Overall::Pass => None,
-            Overall::Fail | Overall::Inconclusive | Overall::Error => Some("it did not pass"),
-        }
-    }
-
     /// Returns whether a run with a different partition is verifying the archive. An unfinished entry of this run's own
     /// partition must be left over from a crash.
     fn is_claimed_by_other_run(&self, entry: &ResultEntry) -> bool {
@@ -491,7 +450,7 @@ impl Results {
 
     /// Adds a report to the history, and returns whether that worked.
     fn add_to_history(&self, archive: &ArchivePath, report: &ArchiveRecord) -> bool {
-        let sighting = Sighting { path: archive.absolute_name(), view: self.view(report), archive: report.clone() };
+        let sighting = PathVersion { path: archive.absolute_name(), view: self.view(report), archive: report.clone() };
         let added = match &self.history {
             Some(history) => history.add(&file_stem(archive), sighting),
             None => Err(io::Error::other("the directory for the history could not be created")),

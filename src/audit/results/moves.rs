@@ -7,7 +7,7 @@ use std::path::{Path, PathBuf};
 use veritar_io::ArchivePath;
 
 use super::file_stem;
-use super::history::{History, Identity, Sighting, stem_and_content};
+use super::history::{Identity, PathHistory, PathVersion, stem_and_content};
 
 /// Where the archives of a directory come from.
 enum Origin {
@@ -17,7 +17,7 @@ enum Origin {
     Copied(PathBuf),
 }
 
-impl History {
+impl PathHistory {
     /// Copies the sightings of the origin of each of the `audited` directories, and returns whether there were any. The
     /// evidence for an origin is one of the `current` archives, with the same name and content.
     pub(super) fn follow_moves(
@@ -48,7 +48,7 @@ impl History {
             let Some(archive) = origins.iter().find_map(new_path) else { continue };
             let copy_name = Identity::of(&sighting.archive).sighting_name(&file_stem(&archive));
             if !names.contains(&copy_name) {
-                let copy = Sighting { path: archive.absolute_name(), ..sighting };
+                let copy = PathVersion { path: archive.absolute_name(), ..sighting };
                 has_copied |= self.storage.create(&copy_name, &serde_json::to_vec(&copy)?)?;
             }
         }
@@ -90,7 +90,7 @@ impl History {
         Ok(None)
     }
 
-    fn sighting(&self, name: &str) -> io::Result<Option<Sighting>> {
+    fn sighting(&self, name: &str) -> io::Result<Option<PathVersion>> {
         Ok(self.storage.read(name)?.and_then(|json| serde_json::from_slice(&json).ok()))
     }
 }

@@ -197,7 +197,9 @@ impl ResultStorage {
 
     /// Fails if the current user cannot write to the directory. For an object store, only the first write reveals that.
     pub(super) fn try_writing(&self) -> io::Result<()> {
-        if let Some(directory) = self.target.directory().filter(|_| !self.is_writable.load(Ordering::Relaxed)) {
+        if let Some(directory) = self.target.directory()
+            && !self.is_writable.load(Ordering::Relaxed)
+        {
             tempfile::tempfile_in(directory).map_err(|error| {
                 let message = format!("failed to write to the results directory {}: {error}", escaped_path(directory));
                 io::Error::new(error.kind(), message)

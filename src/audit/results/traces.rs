@@ -97,7 +97,9 @@ pub(super) fn distinct_backups(current: Vec<Trace>, mut traces: Vec<Trace>, opti
     let mut kept = current;
     let mut positions = BTreeMap::<Link, Vec<usize>>::new();
     for (position, trace) in kept.iter().enumerate() {
-        links(trace).into_iter().for_each(|link| positions.entry(link).or_default().push(position));
+        for link in links(trace) {
+            positions.entry(link).or_default().push(position);
+        }
     }
     for trace in traces {
         let links = links(&trace);
@@ -111,7 +113,9 @@ pub(super) fn distinct_backups(current: Vec<Trace>, mut traces: Vec<Trace>, opti
             }
             Some(position) => kept[position].files.extend(trace.files),
             None => {
-                links.into_iter().for_each(|link| positions.entry(link).or_default().push(kept.len()));
+                for link in links {
+                    positions.entry(link).or_default().push(kept.len());
+                }
                 kept.push(trace);
             }
         }

@@ -29,7 +29,7 @@ use crate::error::BackupError;
 use crate::naming::archive_name;
 use crate::product::{Inspection, PlannedStep, Product, ProductReport};
 use crate::product_image::choose_image;
-use crate::publish::{History, Target};
+use crate::publish::{StoredReceipts, Target};
 use crate::volume::mount_facts;
 use replica::{container_of, mounted_storage, port_facts, registry_version, replicas, validate_replica_id};
 use ucp_ca::UcpCa;
@@ -202,7 +202,7 @@ impl Dtr {
         let Some(target) = &self.options.earlier_backups else { return Ok(None) };
         let address = self.ucp_address();
         let is_same = |backup: &Receipt| backup.product == "dtr" && backup.fact("ucp-url") == address;
-        Ok(History::read(target)?.receipts.into_iter().rfind(is_same))
+        Ok(StoredReceipts::read(target)?.receipts.into_iter().rfind(is_same))
     }
 
     /// Returns UCP's host, with the port if one was given.

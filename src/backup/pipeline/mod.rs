@@ -321,7 +321,7 @@ fn run(
             }
             let is_secret = outcome.packaging().is_encrypted() || !receipt.is_unencrypted();
             let mut baseline = succession::baseline(receipt, series, directory, options, context);
-            let census = outcome.facts.census.as_deref().filter(|_| census_use == CensusUse::Compare);
+            let census = if census_use == CensusUse::Compare { outcome.facts.census.as_deref() } else { None };
             if let Some((previous, census)) = succession::latest_good(series, receipt).zip(census) {
                 succession::add_named_paths(&mut baseline, previous, census, named_paths, options, context);
             }

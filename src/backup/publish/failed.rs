@@ -9,7 +9,7 @@ use std::path::Path;
 use veritar_history::document::{Receipt, SeriesId};
 
 use super::files::Files;
-use super::receipts::{self, ArchiveState, History, archive_state};
+use super::receipts::{self, ArchiveState, StoredReceipts, archive_state};
 use super::retention::{Expired, delete};
 use super::{PublishError, Target, TargetDirectory, names};
 
@@ -106,7 +106,7 @@ fn failed_runs(files: &dyn Files, series: &SeriesId) -> Result<Vec<FailedRun>, P
         return Ok(Vec::new());
     }
 
-    let history = History::of(files)?.with_decisions()?;
+    let history = StoredReceipts::of(files)?.with_decisions()?;
     let mut runs = Vec::new();
     for report in &history.names {
         let Some((name, number)) = names::failed_of(report) else { continue };

@@ -13,10 +13,10 @@ use std::io::ErrorKind;
 use veritar_core::decode_text;
 
 use super::files::Files;
-use super::receipts::{History, read_file};
+use super::receipts::{StoredReceipts, read_file};
 use super::{PublishError, Target, TargetDirectory, names};
 
-impl History {
+impl StoredReceipts {
     /// Returns whether the archive has a hold file, or a hold in the series decisions.
     pub fn is_held(&self, archive: &str) -> bool {
         self.decisions.held.contains_key(archive) || self.has_file(&names::hold(archive))
@@ -51,7 +51,7 @@ impl TargetDirectory {
 /// Fails if the directory cannot be read.
 pub fn held_archives(target: &Target) -> Result<BTreeMap<String, String>, PublishError> {
     let files = target.files()?;
-    let history = History::of(&*files)?;
+    let history = StoredReceipts::of(&*files)?;
     let mut held = history.decisions.held.clone();
     for name in &history.names {
         let Some(archive) = names::held_archive_of(name) else { continue };
@@ -73,7 +73,7 @@ pub(super) fn has_hold_file(files: &dyn Files, archive: &str) -> Result<bool, Pu
 }
 
 /// Writes a hold file for each hold that an earlier release recorded only in the series decisions.
-pub(super) fn add_missing_files(files: &dyn Files, history: &History) {
+pub(super) fn add_missing_files(files: &dyn Files, history: &StoredReceipts) {
     for (archive, reason) in &history.decisions.held {
         if history.has_file(archive) && !history.has_file(&names::hold(archive)) {
             // If this fails, the decisions still protect the archive, and the next run tries again.

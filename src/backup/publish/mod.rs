@@ -58,7 +58,7 @@ pub(crate) use mount::decode_mount_path;
 pub(crate) use partial::Leftover;
 pub use partial::is_partial_name;
 pub(crate) use path_record::{PathRecord, RecordedPath};
-pub use receipts::History;
+pub use receipts::StoredReceipts;
 pub(crate) use receipts::survey;
 pub use retention::{Expired, Pruner};
 pub use writer::{ArchiveWriter, WrittenArchive};
@@ -229,7 +229,7 @@ impl TargetDirectory {
         Arc::clone(&self.files).create_archive(name, expected_bytes, hashes)
     }
 
-    /// Reads the complete receipt of an archive, including the details that [`History`] leaves out.
+    /// Reads the complete receipt of an archive, including the details that [`StoredReceipts`] leaves out.
     pub(crate) fn full_receipt(&self, archive: &str) -> Option<Receipt> {
         receipts::read(&*self.files, &names::receipt(archive), archive).ok()
     }
@@ -282,7 +282,7 @@ impl TargetDirectory {
     /// # Errors
     /// Fails if the directory cannot be read.
     pub fn next_sequence(&self, series: &SeriesId) -> Result<u64, PublishError> {
-        Ok(History::of(&*self.files)?.next_sequence(&series.name))
+        Ok(StoredReceipts::of(&*self.files)?.next_sequence(&series.name))
     }
 }
 
@@ -427,7 +427,7 @@ fn check_receipt(
         return Err(rejected("its receipt names no series".to_owned()));
     }
     check_size_and_digests(&parsed, written.bytes(), written.digests()).map_err(rejected)?;
-    if parsed.sequence < History::of(files)?.next_sequence(&parsed.family) {
+    if parsed.sequence < StoredReceipts::of(files)?.next_sequence(&parsed.family) {
         return Err(rejected(format!(
             "another backup of this series finished during this run, with sequence number {}; run this \
              backup again",

@@ -49,7 +49,7 @@ fn read_decisions<T: DeserializeOwned + Default>(files: &dyn Files, name: &str) 
 
 /// The earlier backups in a directory, according to their receipts.
 #[derive(Debug, Default)]
-pub struct History {
+pub struct StoredReceipts {
     /// The names of all files in the directory, sorted.
     pub names: Vec<String>,
     /// All readable receipts, oldest first. Bulky details, such as the verifier's report, are left out.
@@ -64,7 +64,7 @@ pub struct History {
     pub invalid_decisions: Option<PublishError>,
 }
 
-impl History {
+impl StoredReceipts {
     /// Reads the receipts in `target`. Takes no lock.
     ///
     /// # Errors

@@ -20,7 +20,7 @@ use super::deletion_plan::{ArchiveCondition, DeletionPlan, Inventory, StoredArch
 use super::files::Files;
 use super::job_policy::JobSelection;
 use super::keep::{KeepReason, Retention};
-use super::receipts::{ArchiveState, History, archive_state, is_file};
+use super::receipts::{ArchiveState, StoredReceipts, archive_state, is_file};
 use super::{PublishError, Target, TargetDirectory, holds, names, recheck};
 
 /// The placeholder name of an archive that is not published yet. The real name is not used, because an existing archive
@@ -166,8 +166,8 @@ impl Pruner {
     }
 
     /// Reads the receipts in the directory.
-    pub(crate) fn history(&self) -> Result<History, PublishError> {
-        History::of(&*self.files)
+    pub(crate) fn history(&self) -> Result<StoredReceipts, PublishError> {
+        StoredReceipts::of(&*self.files)
     }
 
     /// Returns a warning for each archive that [`Self::check`] found damaged.
@@ -259,7 +259,8 @@ impl Pruner {
             ));
         }
 
-        let history = History::of(files).and_then(History::with_decisions).map_err(|error| error.to_string())?;
+        let history =
+            StoredReceipts::of(files).and_then(StoredReceipts::with_decisions).map_err(|error| error.to_string())?;
         if mode == Mode::Delete {
             holds::add_missing_files(files, &history);
         }

@@ -9,13 +9,13 @@ use veritar_core::escaped_path;
 use veritar_verify::{has_archive_suffix, par2_base};
 
 use super::names;
-use super::receipts::History;
+use super::receipts::StoredReceipts;
 use crate::naming::has_time_suffix;
 
 /// The maximum number of archives without a receipt that are named in warnings.
 const MAX_NAMED: usize = 20;
 
-impl History {
+impl StoredReceipts {
     /// Returns a warning for each archive in `directory` whose receipt is missing or invalid.
     pub fn unmanaged_warnings(&self, directory: &Path) -> Vec<String> {
         let managed: BTreeSet<&str> = self.receipts.iter().map(|receipt| receipt.archive.as_str()).collect();

@@ -126,7 +126,9 @@ impl RecordRun for Receipt {
             // A receipt is not encrypted.
             outcome.facts.census = None;
             outcome.facts.paths = None;
-            outcome.facts.listing.iter_mut().for_each(|listing| listing.forget_names());
+            if let Some(listing) = &mut outcome.facts.listing {
+                listing.forget_names();
+            }
             report_document(&[ArchiveReport::Outcome(Box::new(outcome))])
         });
         self.new_warnings = earlier.new_in(self);

@@ -4,9 +4,8 @@ use std::path::{Path, PathBuf};
 use std::time::Duration;
 
 use clap::{Args as ClapArgs, ValueEnum, ValueHint};
-use jiff::{SignedDuration, Timestamp};
+use jiff::SignedDuration;
 use veritar_audit::{AuditOptions, PartKind, Partition, UserOptions, options_to_repeat};
-use veritar_core::code::Severity;
 use veritar_core::shell_quoted;
 use veritar_history::{SeriesTable, SeriesTables};
 use veritar_io::ArchivePath;
@@ -16,7 +15,7 @@ use super::archive_path::path_parser;
 use super::secrets::typed_secret_options;
 use super::selection::SelectionArgs;
 use super::values::{duration, parse_partition};
-use super::{CheckArgs, FailOn, ItemArgs, ReadArgs, ReportArgs, SearchArgs};
+use super::{CheckArgs, ItemArgs, ReadArgs, ReportArgs, SearchArgs};
 use crate::cli::terminal::exit::CliError;
 
 const EXAMPLES: &str = "\

@@ -12,9 +12,7 @@ use veritar_envelope::{TrustPolicy, has_unknown_key, public_certificates};
 use veritar_history::document::{ArchiveRecord, Receipt, reported_archives};
 use veritar_history::{Baseline, Census};
 use veritar_io::{ArchivePath, read_up_to};
-use veritar_rule::{
-    ARCHIVE_ONLY, RuleSelection, RuleSet, base_rules, built_in_rules, closest, find_built_in, parse_rules_with,
-};
+use veritar_rule::{RuleSelection, RuleSet, base_rules, built_in_rules, closest, find_built_in, parse_rules_with};
 use veritar_verify::{PathFilter, ReadOptions, SeverityOverrides, VerifyOptions};
 
 use super::files::{read_key, read_text};

@@ -12,7 +12,7 @@ use veritar_audit::{
 };
 use veritar_core::{KnownSecrets, escaped};
 use veritar_history::SeriesTables;
-use veritar_history::document::{ArchiveRecord, Finding, Overall, Unverified, reported_archives};
+use veritar_history::document::{ArchiveRecord, Finding, Overall, reported_archives};
 use veritar_io::ArchivePath;
 use veritar_report::{
     Claim, SigningKey, Summary, TextWriter, VerificationRun, write_html, write_json, write_json_pretty,
@@ -297,7 +297,9 @@ impl AuditReport<'_> {
         let (verdict, finished) = (self.audit.verdict, Timestamp::now());
         if let Some(write) = pipeline_writer(format) {
             let mut summary = Summary::default();
-            self.subjects().for_each(|subject| summary.add(&subject.source, subject.verdict));
+            for subject in self.subjects() {
+                summary.add(&subject.source, subject.verdict);
+            }
             for (index, archive) in self.archives() {
                 summary.add(&archive.source, self.audit.series.verdict_of(index, archive));
             }
@@ -329,7 +331,9 @@ impl AuditReport<'_> {
                 // The other archives did not contribute to the verdict.
                 let selected = self.audit.sets.iter().flat_map(|set| &set.parts);
                 let selected = selected.filter_map(|part| self.records.get(part.archive?));
-                selected.for_each(|archive| claim.add_archive(archive, finished));
+                for archive in selected {
+                    claim.add_archive(archive, finished);
+                }
                 for index in series.iter().flat_map(Series::selected) {
                     let Some(archive) = self.records.get(index) else { continue };
                     claim.add_archive(&self.whole(index, archive)?, finished);

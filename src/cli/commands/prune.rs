@@ -6,7 +6,7 @@ use std::sync::Arc;
 
 use clap::builder::{OsStringValueParser, TypedValueParser as _};
 use clap::{Args as ClapArgs, ValueHint};
-use veritar_backup::{Expired, History, Pruner, Retention, Target, TargetDirectory};
+use veritar_backup::{Expired, Pruner, Retention, StoredReceipts, Target, TargetDirectory};
 use veritar_core::{escaped, escaped_path};
 use veritar_history::document::SeriesId;
 
@@ -68,7 +68,7 @@ pub(crate) fn run(args: &PruneArgs) -> Result<Exit, CliError> {
         } else {
             Pruner::new(&TargetDirectory::open(target)?, retention, Arc::default())
         };
-        let history = History::read(target)?.with_decisions()?;
+        let history = StoredReceipts::read(target)?.with_decisions()?;
         if history.receipts.is_empty() {
             let path = target.path();
             output::print_warning(&format!("no receipts in {}; check that the disk is mounted", escaped_path(&path)));

@@ -7,7 +7,7 @@ use std::io::{self, Write as _};
 use clap::builder::{OsStringValueParser, TypedValueParser as _};
 use clap::{Args as ClapArgs, ValueHint};
 use jiff::Timestamp;
-use veritar_backup::{Expectations, History, Status, Target, TargetDirectory, held_archives, write_status};
+use veritar_backup::{Expectations, Status, StoredReceipts, Target, TargetDirectory, held_archives, write_status};
 use veritar_core::{base_name_str, escaped};
 use veritar_history::document::SeriesDecisions;
 use veritar_report::TextWriter;
@@ -91,7 +91,7 @@ pub(crate) fn run(args: &SeriesArgs) -> Result<Exit, CliError> {
     let has_decisions = changes_series || changes_archives;
     if has_decisions {
         let directory = TargetDirectory::open(&args.folder)?;
-        let history = History::read(&args.folder)?.with_decisions()?;
+        let history = StoredReceipts::read(&args.folder)?.with_decisions()?;
         let decisions = decide(args, &history)?;
         for (archive, reason) in args.hold.iter().map(|typed| parse_hold(typed)) {
             directory.write_hold(archive, reason)?;
@@ -146,7 +146,7 @@ fn confirm(out: &mut dyn TextWriter, args: &SeriesArgs) -> io::Result<()> {
 }
 
 /// Applies the options to the stored decisions, and returns the updated decisions.
-fn decide(args: &SeriesArgs, history: &History) -> Result<SeriesDecisions, CliError> {
+fn decide(args: &SeriesArgs, history: &StoredReceipts) -> Result<SeriesDecisions, CliError> {
     let mut decisions = history.decisions.clone();
     let series_names = history.receipts.iter().map(|receipt| receipt.family.as_str());
     let names: BTreeSet<&str> = series_names.flat_map(|name| [name, history.decisions.current_name(name)]).collect();

@@ -122,7 +122,9 @@ pub(crate) fn run(args: &StatusArgs) -> Result<Exit, CliError> {
             file.write(|out| out.write_all(output::plain_text(|text| write(text, file.format, &status))?.as_bytes()));
         errors.extend(written.err());
     }
-    errors.iter().for_each(CliError::print);
+    for error in errors.iter() {
+        error.print();
+    }
     // An error in writing does not hide a failed verdict.
     Ok(if errors.is_empty() { exit } else { exit.worse(Exit::InputOutput) })
 }

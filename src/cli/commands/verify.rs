@@ -152,7 +152,10 @@ fn baseline_of(path: &Path, previous: Previous, batch: &Batch) -> Option<Baselin
 
 /// Adds a finding for each item of the previous backup that `verified` lacks.
 fn add_losses(baseline: &Baseline, verified: &mut Verification, choices: &ItemChoices, options: &VerifyOptions) {
-    let Some(census) = verified.facts.census.as_ref().filter(|_| verified.verdict != Verdict::Fail) else { return };
+    if verified.verdict == Verdict::Fail {
+        return;
+    }
+    let Some(census) = verified.facts.census.as_ref() else { return };
     let series = stable_path(base_name_str(&baseline.latest().archive).as_bytes());
     let choices = choices.for_series(|name| short_name(name) == short_name(&series));
     // The time of this archive may be unknown, but that of a loss must be the same whenever it is verified.
@@ -275,7 +278,9 @@ pub(crate) fn run(args: &Verify, typed: &[OsString]) -> Result<Exit, CliError> {
         if log.is_abandoned() { ControlFlow::Break(()) } else { ControlFlow::Continue(()) }
     });
 
-    if let Some(age) = greatest_accepted_age.filter(|_| !is_single) {
+    if let Some(age) = greatest_accepted_age
+        && !is_single
+    {
         log.confirm_freshness(age);
     }
 

@@ -14,8 +14,8 @@ use veritar_audit::{
 use veritar_history::SeriesTables;
 use veritar_history::document::{ArchiveRecord, Overall, Unverified};
 use veritar_io::{ArchivePath, is_in_cold_storage};
-use veritar_report::{ArchiveReport, Summary, archive_record};
-use veritar_verify::{Error, Exclusions, FoundArchives, Progress, StoredList, SurveyRequest, VerifyOptions};
+use veritar_report::{ArchiveReport, Summary};
+use veritar_verify::{Exclusions, FoundArchives, Progress, StoredList, SurveyRequest, VerifyOptions};
 
 use super::batch::{Batch, for_each_archive};
 use super::search;
@@ -300,7 +300,9 @@ pub(crate) fn run_partition(
     search::warn_if_empty(&found);
     found.errors.retain(|(_, error)| !is_in_cold_storage(error));
     let errors: Vec<CliError> = found.errors.iter().map(|(path, error)| unreadable(path, error)).collect();
-    errors.iter().for_each(CliError::print);
+    for error in errors.iter() {
+        error.print();
+    }
     if seen.is_empty() && !args.in_job {
         let message = "no archives found; check the paths";
         return Err(CliError::InputOutput(message.to_owned()));

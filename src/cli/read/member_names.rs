@@ -46,13 +46,16 @@ impl MemberNames {
         }
         let mut all: Vec<Candidates> = self.paths.iter().map(|typed| Candidates::new(typed)).collect();
         read_ahead(files.open(options), &self.inside, options, secrets, |entry| {
-            all.iter_mut().for_each(|candidates| candidates.add(&normalized(entry.path)));
+            for candidates in all.iter_mut() {
+                candidates.add(&normalized(entry.path));
+            }
             false
         })?;
 
         let mut resolved = self.clone();
         let archive = all.first().and_then(|first| first.inner_archive.as_ref());
-        let archive = archive.filter(|_| all.iter().all(|one| !one.is_path && one.inner_archive.as_ref() == archive));
+        let archive =
+            if all.iter().all(|one| !one.is_path && one.inner_archive.as_ref() == archive) { archive } else { None };
         resolved.inside.extend(archive.cloned());
         for (path, candidates) in resolved.paths.iter_mut().zip(&all).filter(|(_, candidates)| !candidates.is_path) {
             if let Some(archive) = archive {

@@ -3,7 +3,6 @@
 use std::sync::Arc;
 
 use veritar_io::ArchivePath;
-use veritar_rule::{ARCHIVE_ONLY, RuleSelection, find_built_in};
 use veritar_verify::VerifyOptions;
 
 use super::batch::Batch;

@@ -176,7 +176,9 @@ impl<'a> RunLog<'a> {
         if prints_text {
             reports.print(write_ending);
         }
-        if let Some(command) = accepting_command.filter(|_| reports.format == VerdictFormat::Text) {
+        if let Some(command) = accepting_command
+            && reports.format == VerdictFormat::Text
+        {
             reports.print(|out| write_step_for_unknown(out, &summary, &command));
         }
         spooled.append_text(write_ending);

@@ -194,7 +194,9 @@ mod tests {
                 assert_eq!(io::read_to_string(TextReader::new(&*file)).unwrap(), text);
                 for length in 1..=5 {
                     let (mut decoder, mut out) = (TextDecoder::default(), Vec::new());
-                    file.chunks(length).for_each(|piece| decoder.update(piece, &mut out));
+                    for piece in file.chunks(length) {
+                        decoder.update(piece, &mut out);
+                    }
                     decoder.finish(&mut out);
                     assert_eq!(out, text.as_bytes(), "{file:?} in pieces of {length}");
                 }

@@ -97,7 +97,7 @@ fn rejected_chunk(payload_start: u64, file_bytes: u64, decrypted_bytes: u64) -> 
     } else {
         format!("chunk {} fails its authentication", authentic_chunks.saturating_add(1))
     };
-    let truncation = impossible_length(payload_start, file_bytes).filter(|_| is_last);
+    let truncation = if is_last { impossible_length(payload_start, file_bytes) } else { None };
     truncation.unwrap_or_else(|| Problem::new(&code::AGE_INTEGRITY, offset, message))
 }
 

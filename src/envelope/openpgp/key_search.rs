@@ -69,7 +69,9 @@ pub(super) fn find_session_key(
     }
 
     if let Some((found, used)) = search.found {
-        used.into_iter().for_each(|secret| passphrases.provider.note_used(secret));
+        for secret in used {
+            passphrases.provider.note_used(secret);
+        }
         return Ok(SearchResult::Found(found));
     }
     let passphrase_count = passphrases.requested.map_or(0, |passphrases| passphrases.len());

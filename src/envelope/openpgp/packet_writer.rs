@@ -101,7 +101,9 @@ mod tests {
         ] {
             for write_bytes in [1, 511, 512, 513, 2000] {
                 let mut packet = PacketWriter::new(Vec::new(), 11, 9);
-                body[..length].chunks(write_bytes).for_each(|piece| packet.write_all(piece).unwrap());
+                for piece in body[..length].chunks(write_bytes) {
+                    packet.write_all(piece).unwrap();
+                }
                 assert_eq!(packet.finish().unwrap(), expected, "{length} bytes in writes of {write_bytes}");
             }
         }

@@ -242,7 +242,9 @@ mod tests {
         let body: Vec<u8> = (0..PART_BYTES * 40 + 300).map(|_| next()).collect();
         let (parts, last) = body.split_at(PART_BYTES * 40);
         let mut input = vec![0xCB];
-        parts.chunks(PART_BYTES).for_each(|part| input.extend([&[PART | 9][..], part].concat()));
+        for part in parts.chunks(PART_BYTES) {
+            input.extend([&[PART | 9][..], part].concat());
+        }
         // 300 bytes.
         input.extend([&[192, 108][..], last].concat());
         (input, body)

@@ -139,7 +139,9 @@ impl Baseline {
 
     /// Replaces all names with hashes, now and in later backups.
     pub fn seal(&mut self, salt: &str) {
-        self.joined.iter_mut().for_each(|joined| joined.seal(salt));
+        for joined in &mut self.joined {
+            joined.seal(salt);
+        }
         if self.salt.is_none() {
             self.items =
                 std::mem::take(&mut self.items).into_iter().map(|(name, item)| (sealed(&name, salt), item)).collect();

@@ -31,7 +31,9 @@ impl Sketch {
     }
 
     pub(super) fn merge(&mut self, other: Self) {
-        other.hashes().for_each(|hash| self.add(hash));
+        for hash in other.hashes() {
+            self.add(hash);
+        }
     }
 
     /// Whether most of these names are also in `other`.

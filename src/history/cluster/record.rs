@@ -80,7 +80,7 @@ impl AuditedArchive for ArchiveRecord {
         if let Some(receipt) = &self.receipt {
             return Some(exact(receipt.created));
         }
-        let newest_member = self.newest_member.filter(|_| self.part() == Some(PartKind::Swarm));
+        let newest_member = if self.part() == Some(PartKind::Swarm) { self.newest_member } else { None };
         self.time_in_path.or_else(|| date_in(self.file_name())).or(newest_member.map(exact))
     }
 

@@ -293,7 +293,9 @@ impl Receipt {
     pub fn without_details(mut self) -> Self {
         self.ran = Vec::new();
         self.paths = None;
-        self.baseline.iter_mut().for_each(Baseline::forget_items);
+        if let Some(baseline) = &mut self.baseline {
+            baseline.forget_items();
+        }
         if let Some(report) = &mut self.report {
             for archive in &mut report.archives {
                 let facts = Some(archive.facts().into_owned());

@@ -154,8 +154,12 @@ mod tests {
 
     fn scope(paths: &[&str], exclusions: &[&str]) -> Scope {
         let mut scope = Scope::default();
-        paths.iter().for_each(|path| scope.add_path(path.as_bytes()));
-        exclusions.iter().for_each(|pattern| scope.add_exclusion(pattern.as_bytes()));
+        for path in paths.iter() {
+            scope.add_path(path.as_bytes());
+        }
+        for pattern in exclusions.iter() {
+            scope.add_exclusion(pattern.as_bytes());
+        }
         scope
     }
 

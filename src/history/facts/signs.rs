@@ -90,7 +90,9 @@ impl LossSigns {
         let mut rest = self.clone();
         let is_harmless =
             |sign: &&mut LossSign| harmless.contains(&sign.code) && sign.code != code::CONTENT_EMPTY_ARCHIVE.id;
-        rest.signs.iter_mut().filter(is_harmless).for_each(|sign| sign.files = 0);
+        for sign in rest.signs.iter_mut().filter(is_harmless) {
+            sign.files = 0;
+        }
         rest.may_be_incomplete = rest.may_be_incomplete && (harmless.is_empty() || rest.codes().next().is_some());
         rest
     }

@@ -188,7 +188,9 @@ fn divide_by_source<'a>(candidates: Vec<Candidate<'a>>, files: &[BackupFile<'_>]
         }
     }
     // The last file gives a series its name.
-    sources.iter_mut().for_each(|source| source.sort_by_key(|other| (!file(other).is_replaced, other.moment)));
+    for source in sources.iter_mut() {
+        source.sort_by_key(|other| (!file(other).is_replaced, other.moment));
+    }
     sources
 }
 

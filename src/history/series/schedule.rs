@@ -115,7 +115,10 @@ impl Schedule {
 
     /// Returns the recent times at which a backup was due but is missing, oldest first.
     fn missed(&self, now: Timestamp) -> Vec<Timestamp> {
-        let Some(newest) = self.times.last().filter(|_| self.is_regular) else { return Vec::new() };
+        if !self.is_regular {
+            return Vec::new();
+        }
+        let Some(newest) = self.times.last() else { return Vec::new() };
         let is_within = |time: &Timestamp, intervals: i64| now.duration_since(*time) <= duration(intervals * self.days);
 
         let mut missed: Vec<Timestamp> = Vec::new();

@@ -144,7 +144,9 @@ fn one_by_one(messages: &[&[Bytes]]) -> Vec<[u8; 32]> {
 
 fn of_pieces(pieces: &[impl AsRef<[u8]>]) -> [u8; 32] {
     let mut hasher = Sha256::new();
-    pieces.iter().for_each(|piece| hasher.update(piece.as_ref()));
+    for piece in pieces.iter() {
+        hasher.update(piece.as_ref());
+    }
     hasher.finish()
 }
 

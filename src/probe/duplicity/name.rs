@@ -40,7 +40,7 @@ impl BackupTime {
 pub struct SetFile {
     /// The value of `--file-prefix`, or of its variant for this role.
     pub prefix: String,
-    /// What the file contains.
+    /// The role of the file in its set.
     pub role: FileRole,
     /// The time of the previous backup, if the set is incremental.
     pub previous: Option<BackupTime>,

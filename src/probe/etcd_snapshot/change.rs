@@ -213,7 +213,9 @@ mod tests {
         };
         let changes = numbers.map(change);
         let mut records = Vec::new();
-        changes.iter().for_each(|change| change.write(&mut records));
+        for change in changes.iter() {
+            change.write(&mut records);
+        }
         assert_eq!(KeyChange::read_all(&records).collect::<Vec<_>>(), changes);
     }
 }

@@ -279,7 +279,9 @@ impl ChunkStream for HashingStream {
             if leading_zeros(&chunk.bytes) == chunk.bytes.len() {
                 self.unhashed_zeros = self.unhashed_zeros.saturating_add(to_u64(chunk.bytes.len()));
             } else {
-                zeros(std::mem::take(&mut self.unhashed_zeros)).for_each(|piece| sha256.update(&piece));
+                for piece in zeros(std::mem::take(&mut self.unhashed_zeros)) {
+                    sha256.update(&piece);
+                }
                 sha256.update(&chunk.bytes);
             }
             // Hashing is charged separately, because a run of zeros is cheap to decode but takes the usual time to
@@ -372,7 +374,9 @@ fn read(
         _ if !is_complete(&reports) => TarDigest::Unknown,
         None => TarDigest::OfMember,
         Some(mut sha256) => {
-            zeros(unhashed_zeros).for_each(|piece| sha256.update(&piece));
+            for piece in zeros(unhashed_zeros) {
+                sha256.update(&piece);
+            }
             TarDigest::Known(sha256.finish())
         }
     };

@@ -285,7 +285,9 @@ impl<'g> ReferenceSearch<'g> {
         broken.sort_unstable_by_key(key);
         for group in broken.chunk_by(|left, right| key(left) == key(right)) {
             if group.iter().any(|broken| must_be_complete(&broken)) {
-                group.iter().filter(must_be_complete).for_each(|broken| self.problems.add(broken, 1));
+                for broken in group.iter().filter(must_be_complete) {
+                    self.problems.add(broken, 1);
+                }
                 continue;
             }
             let worst =

@@ -170,7 +170,9 @@ mod tests {
                 let mut probe = Box::new(SqlDumpProbe::default());
                 probe.update(start.as_bytes());
                 assert!(probe.start());
-                statements.as_bytes().chunks(size).for_each(|piece| probe.update(piece));
+                for piece in statements.as_bytes().chunks(size) {
+                    probe.update(piece);
+                }
                 format!("{:?}", probe.finish())
             });
             let [by_bytes, in_pieces, at_once] = &results;

@@ -220,7 +220,10 @@ impl StatementReader {
         }
 
         let is_start_complete = self.is_insert && self.statement.len() >= MAX_START_BYTES;
-        let expected = self.values.expected_in_next_row().filter(|_| is_start_complete)?;
+        let expected = self.values.expected_in_next_row()?;
+        if !is_start_complete {
+            return None;
+        }
         let (count, rest) = skip_further_rows(bytes, expected, self.dialect);
         self.values.add_rows(count);
         (count > 0).then(|| bytes.len().saturating_sub(rest.len()))

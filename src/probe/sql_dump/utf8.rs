@@ -64,7 +64,9 @@ mod tests {
         ] {
             for size in 1..=text.len() {
                 let mut check = Utf8Check::default();
-                text.chunks(size).for_each(|piece| check.update(piece));
+                for piece in text.chunks(size) {
+                    check.update(piece);
+                }
                 assert_eq!(check.invalid(), expected, "{text:?} by {size}");
             }
         }

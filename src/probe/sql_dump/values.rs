@@ -132,7 +132,9 @@ impl StatementValues {
     pub(super) fn add_quoted(&mut self, text: &[u8]) {
         self.messages.add_code(b"'");
         if !self.has_bracket {
-            text.iter().for_each(|byte| self.add_to_table_hash(*byte));
+            for byte in text.iter() {
+                self.add_to_table_hash(*byte);
+            }
         }
         if self.depth == 0 {
             self.recent = [0; 7];

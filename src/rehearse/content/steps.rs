@@ -172,7 +172,9 @@ impl Restorer<'_, '_> {
         for (verified, read) in chain.iter().rev().zip(extraction.verifications()) {
             check_unchanged(**verified, read.digests)?;
         }
-        if let Some(members) = extraction.extracted.filter(|_| !full.outcome.packaging().is_single_file()) {
+        if let Some(members) = extraction.extracted
+            && !full.outcome.packaging().is_single_file()
+        {
             let files = members.entries.saturating_sub(members.directories);
             self.rehearsal.count(FILE, files, files);
         }
@@ -227,7 +229,9 @@ fn severities(reading: &Reading) -> SeverityOverrides {
 
 fn copy_sqlite_logs(database: &str, directory: &Path) -> io::Result<()> {
     for log in SQLITE_LOGS.map(|suffix| PathBuf::from(format!("{database}{suffix}"))) {
-        if let Some(name) = log.file_name().filter(|_| is_regular_file(&log)) {
+        if let Some(name) = log.file_name()
+            && is_regular_file(&log)
+        {
             io::copy(&mut open_member(&log)?, &mut File::create_new(directory.join(name))?)?;
         }
     }

@@ -38,7 +38,9 @@ pub(crate) fn rehearse(
     let (options, header) = (context.options, Header::read(&source.head(context)?));
     let installation = Installation::choose(header.version)?;
     let is_original_version = header.version.is_some_and(|original| original.series() == installation.version.series());
-    if let Some(original) = header.version.filter(|_| !is_original_version) {
+    if let Some(original) = header.version
+        && !is_original_version
+    {
         rehearsal.add(
             &code::REHEARSE_OTHER_VERSION,
             format!("the dump is from {original}, but the server is {}", installation.version),

@@ -210,7 +210,9 @@ mod tests {
         for size in 1..100 {
             let mut out = Vec::new();
             let mut editor = Editor::new(&edits, &mut out);
-            parts.concat().as_bytes().chunks(size).for_each(|piece| editor.write_all(piece).unwrap());
+            for piece in parts.concat().as_bytes().chunks(size) {
+                editor.write_all(piece).unwrap();
+            }
             editor.finish(b"", b"end").unwrap();
             assert_eq!(out, b"a\n\n b <SET y;>ALTER ROLE \"a database b\" IN DATABASE new SET z;\nend");
         }

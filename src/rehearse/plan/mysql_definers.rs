@@ -63,7 +63,7 @@ impl MysqlPlan<'_> {
             sql.extend(if account.host.is_some() { CREATE_USER } else { CREATE_ROLE }.as_bytes());
             sql.extend(RUN_STEP.as_bytes());
             for database in self.databases().into_iter().filter(|name| !SYSTEM_DATABASES.contains(name)) {
-                let original = self.original.as_deref().filter(|_| self.copy() == Some(database));
+                let original = if self.copy() == Some(database) { self.original.as_deref() } else { None };
                 sql.extend(grant("ALL", database, original));
             }
             if self.outline.view_definers.contains(account) {

@@ -59,7 +59,7 @@ impl Evidence<'_> {
                 (count, Some(line)) => format!(", {count} times, first near line {line}"),
             };
             // Later errors may be mere consequences of the first one, so their usual causes would mislead.
-            let advice = error.advice.filter(|_| index == 0);
+            let advice = if index == 0 { error.advice } else { None };
             rehearsal.add_with_fix(&code::REHEARSE_SQL_ERROR, format!("{}{occurrences}", error.description), advice);
         }
         if self.log.further_failures > 0 {

@@ -77,7 +77,7 @@ fn combine(name: Option<&str>, database: &DumpedDatabase, encoding: Option<&str>
         };
     }
 
-    let large_objects = answers.last().filter(|_| database.large_objects > 0);
+    let large_objects = if database.large_objects > 0 { answers.last() } else { None };
     let large_objects =
         large_objects.map(|found| Counted { expected: database.large_objects, found: *found, ..empty(None) });
     tables.into_values().chain(large_objects).collect()

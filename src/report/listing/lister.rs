@@ -160,7 +160,9 @@ impl Lister {
         if self.entry(&member.entry) == MemberAction::Stop {
             return ControlFlow::Break(());
         }
-        member.findings().for_each(|finding| self.finding(&finding));
+        for finding in member.findings() {
+            self.finding(&finding);
+        }
         if let Some(line) = self.held_line.take() {
             self.write(line, member.digests.filter(|_| shows_digests));
         }
@@ -318,7 +320,9 @@ impl Sink for Lister {
             hasher.hole(bytes);
         }
         if let Some(legacy) = &mut self.legacy {
-            zeros(bytes).for_each(|piece| legacy.data(&piece));
+            for piece in zeros(bytes) {
+                legacy.data(&piece);
+            }
         }
         ControlFlow::Continue(())
     }

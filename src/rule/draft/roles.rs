@@ -71,7 +71,7 @@ pub(super) fn file_role(directory: &[u8], name: &[u8]) -> FileRole {
     let extension = name.rsplit('.').find(|part| !is_suffix(part)).unwrap_or_default();
     // A date may follow the extension, as in `error.log-20260301`.
     let extension = extension.trim_end_matches(|character: char| !character.is_alphabetic());
-    let role = suffix_role(extension.as_bytes()).filter(|_| name.contains('.'));
+    let role = if name.contains('.') { suffix_role(extension.as_bytes()) } else { None };
     let has_extension = |list: &str| {
         name.contains('.') && list.split(' ').any(|listed| listed.trim_end_matches(char::is_numeric) == extension)
     };

@@ -27,7 +27,9 @@ fn decryption_options(archive: &ArchiveRecord) -> Vec<String> {
         options.push("--secret-key secret-key");
     }
     // If the audit knows the options that opened the archive, the restore uses the same ones.
-    if let Some(known) = archive.opened_with.as_ref().filter(|_| !options.is_empty()) {
+    if let Some(known) = archive.opened_with.as_ref()
+        && !options.is_empty()
+    {
         options = vec![&*known.decrypt];
     }
     if is_unauthenticated(archive) {

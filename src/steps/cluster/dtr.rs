@@ -28,7 +28,9 @@ pub(super) fn steps(set: ClusterRestore<'_>) -> Vec<Step> {
     let storage = stated.unwrap_or_else(|| Storage::Volume(default_volume(set)));
 
     let mut steps = Vec::new();
-    if let Some(dtr) = set.dtr.filter(|_| set.target.dtr_node.is_none()) {
+    if let Some(dtr) = set.dtr
+        && set.target.dtr_node.is_none()
+    {
         steps.extend([check_ports(set.dtr_ports()), remove(dtr, set, &storage)]);
     }
     let images = set.images.map(|images| storage.unpack(images));

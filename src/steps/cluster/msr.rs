@@ -90,7 +90,7 @@ pub(super) fn steps(metadata: &ArchiveRecord, set: ClusterRestore<'_>) -> Vec<St
             return unpack_images(images, storage_member(images), &RestorePath::at("IMAGE_VOLUME/docker"));
         }
         // Another stack has its own volume.
-        let storage = Storage::of(set).filter(|_| stack == Some(name));
+        let storage = if stack == Some(name) { Storage::of(set) } else { None };
         storage.unwrap_or_else(|| Storage::Volume(format!("{name}_msr-storage"))).unpack(images)
     }));
     steps.push(Step {

@@ -38,7 +38,9 @@ pub(super) fn steps(ucp: &ArchiveRecord, set: ClusterRestore<'_>) -> Vec<Step> {
     let image = Image::of(ProductImage::Ucp, ucp);
     let mut commands = Vec::new();
     let mut restore = ucp_restore_command(&image.name, DOCKER_SOCKET);
-    if let Some(address) = set.manager_address().filter(|_| set.swarm.is_none()) {
+    if let Some(address) = set.manager_address()
+        && set.swarm.is_none()
+    {
         // The address is only for a new Swarm. Another manager of the existing one has another address.
         commands.push(FIND_SWARM.to_owned());
         commands.push(format!(r#"address=(); test -n "$swarm" || address=(--host-address {})"#, shell_quoted(address)));

@@ -35,7 +35,7 @@ impl<'s> MemberSecrets<'s> {
     }
 
     pub(super) fn end_encrypted_member(&mut self, was_opened: bool) {
-        let tries = self.ordinary_tries.filter(|_| !was_opened);
+        let tries = if was_opened { None } else { self.ordinary_tries };
         self.ordinary_tries = tries.map(|tries| tries.saturating_sub(self.is_ordinary.into()));
     }
 

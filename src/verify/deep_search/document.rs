@@ -380,7 +380,9 @@ mod tests {
         ] {
             for chunk_bytes in 1..xml.len() {
                 let mut text = PartText::default();
-                xml.as_bytes().chunks(chunk_bytes).for_each(|chunk| text.read(chunk));
+                for chunk in xml.as_bytes().chunks(chunk_bytes) {
+                    text.read(chunk);
+                }
                 assert_eq!(text.body, "R&D  été\n".as_bytes(), "{xml}");
             }
         }

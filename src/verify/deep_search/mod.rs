@@ -258,7 +258,9 @@ impl DeepSearch {
         if inner.bytes > self.shared.options.limits.compared_bytes {
             self.results.bytes += inner.bytes;
         }
-        inner.hits.into_iter().for_each(|hit| self.add_hit(hit));
+        for hit in inner.hits {
+            self.add_hit(hit);
+        }
         self.results.replaced.append(&mut inner.replaced);
         self.results.unsearchable += inner.unsearchable;
         self.results.gap_count += inner.gap_count;
@@ -327,7 +329,9 @@ impl Sink for DeepSearch {
         let algorithm = query.digest.as_ref().filter(|_| is_hashed).map(|digest| digest.algorithm);
         let algorithms = LegacyAlgorithms { md5: algorithm == Some("md5"), sha1: algorithm == Some("sha1") };
         let mut legacy = algorithms.any().then(|| LegacyMemberHasher::new(algorithms));
-        legacy.iter_mut().for_each(|legacy| legacy.begin(0));
+        if let Some(legacy) = &mut legacy {
+            legacy.begin(0);
+        }
         let hasher = is_hashed.then(|| Box::new(DigestHasher::new(HashAlgorithms::SHA256)));
         self.part = (does_name_match && document::is_loose_part(&path)).then(Box::default);
         self.held.clear();
@@ -352,9 +356,13 @@ impl Sink for DeepSearch {
         }
         let Some(mut current) = self.current.take() else { return ControlFlow::Continue(()) };
         current.bytes += to_u64(bytes.len());
-        current.hasher.iter_mut().for_each(|hasher| hasher.update(bytes));
-        current.legacy.iter_mut().for_each(|legacy| legacy.data(bytes));
-        let expression = self.shared.query.content.as_ref().filter(|_| current.does_name_match);
+        if let Some(hasher) = &mut current.hasher {
+            hasher.update(bytes);
+        }
+        if let Some(legacy) = &mut current.legacy {
+            legacy.data(bytes);
+        }
+        let expression = if current.does_name_match { self.shared.query.content.as_ref() } else { None };
         if let Some(expression) = expression {
             current.text.update(expression, bytes);
         }
@@ -369,7 +377,9 @@ impl Sink for DeepSearch {
             self.open_inner(&mut current);
             unsent = kept;
         }
-        if let Some(inner) = current.inner.as_ref().filter(|_| unsent < bytes.len()) {
+        if let Some(inner) = current.inner.as_ref()
+            && unsent < bytes.len()
+        {
             inner.send(bytes.slice(unsent..));
         }
         self.current = Some(current);

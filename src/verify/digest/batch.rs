@@ -71,7 +71,9 @@ impl HashedContent {
 
     pub(super) fn hash(self, hashes: HashAlgorithms, pieces: &[Bytes]) -> Digests {
         let mut hasher = self.hasher(hashes);
-        pieces.iter().for_each(|piece| hasher.update(piece));
+        for piece in pieces.iter() {
+            hasher.update(piece);
+        }
         hasher.finish()
     }
 }

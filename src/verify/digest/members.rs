@@ -230,7 +230,9 @@ impl<T: Send + 'static> MemberHasher<T> {
 
     /// Adds a hole to the current member. A hole is a run of zeros that the archive does not store.
     pub fn hole(&mut self, bytes: u64) {
-        zeros(bytes).for_each(|piece| self.data(&piece));
+        for piece in zeros(bytes) {
+            self.data(&piece);
+        }
     }
 
     /// Ends the current member. An incomplete member gets no digests.
@@ -421,7 +423,9 @@ mod tests {
                     let content = HashedContent { bytes: length as u64, trailer_bytes: Some(without as u64) };
                     let mut members = MemberHasher::new(HashAlgorithms::NONE, workers.clone());
                     members.begin((), 0, Some(content));
-                    whole.chunks(cut).for_each(|piece| members.data(&Bytes::copy_from_slice(piece)));
+                    for piece in whole.chunks(cut) {
+                        members.data(&Bytes::copy_from_slice(piece));
+                    }
                     members.end(true);
                     let digests =
                         members.wait().unwrap().and_then(|((), digests)| digests).expect("the content was whole");

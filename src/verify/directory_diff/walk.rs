@@ -297,7 +297,9 @@ impl<'a> Walker<'a> {
             }
             level.is_recognised = true;
             // A file with a later ctime may be a copy that has replaced the archived one, so its birth proves nothing.
-            if let Some(born) = status.born.filter(|_| status.changed == status.modified) {
+            if let Some(born) = status.born
+                && status.changed == status.modified
+            {
                 level.timeline = level.timeline.having_seen(born);
             }
         }

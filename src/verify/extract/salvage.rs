@@ -114,7 +114,7 @@ pub fn extract_salvaged(
     })?;
 
     let job = ExtractionJob { staging, options, policy: Policy::Salvage, damaged: None };
-    let split = SplitArchive::find(archive).filter(|_| volumes.is_empty());
+    let split = if volumes.is_empty() { SplitArchive::find(archive) } else { None };
     let file_name = split.as_ref().map(SplitArchive::joined_name).or(archive.file_name());
     let in_memory = |file: &Bytes| {
         let source = Box::new(MemorySource::new(file.clone()));

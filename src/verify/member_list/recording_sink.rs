@@ -65,7 +65,8 @@ impl<S: Sink> Sink for RecordingSink<S> {
 
         let action = self.inner.entry(entry);
         self.is_passed_on = action == MemberAction::Read;
-        let content = entry.content_bytes().filter(|_| self.recorder.is_recording() && action != MemberAction::Stop);
+        let content =
+            if self.recorder.is_recording() && action != MemberAction::Stop { entry.content_bytes() } else { None };
         self.is_hashed = content.is_some();
         let Some(bytes) = content else { return action };
         self.hasher.begin((), 0, Some(HashedContent::new(bytes)));

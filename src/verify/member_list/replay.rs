@@ -173,7 +173,10 @@ fn replay_block(columns: &Columns<&[u8]>, mut names: Names<'_>, receive: Receive
     let mut path = Vec::new();
     for position in 0_u64.. {
         let is_needed = names.has_candidates() || !later_notes.is_empty();
-        let Some(name) = names.next().filter(|_| is_needed) else { break };
+        let Some(name) = names.next() else { break };
+        if !is_needed {
+            break;
+        }
         let (entry, times) = previous.decode(&mut fields, &mut attributes)?;
         let sha256 = if entry.content_bytes().is_some() { Some(later_digests.next()?) } else { None };
         let note_count = later_notes.iter().take_while(|(member, _)| *member == position).count();

@@ -234,7 +234,9 @@ impl Writer<'_> {
             buffer.resize(starts.len() * width, 0);
             let pieces = buffer.par_chunks_mut(width).zip(starts);
             pieces.try_for_each(|(piece, start)| archive.read_padded(*start, bytes, piece))?;
-            buffer.chunks(width).for_each(|piece| encoder.add(piece));
+            for piece in buffer.chunks(width) {
+                encoder.add(piece);
+            }
         }
         Ok(encoder)
     }

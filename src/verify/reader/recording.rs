@@ -11,7 +11,10 @@ use crate::settle::Settled;
 impl ArchiveReader {
     /// Starts the list of the archive, if it has a target and the list would be valid for other commands too.
     pub(crate) fn start_list(&mut self) -> Option<MemberRecorder> {
-        let target = self.list_target.take().filter(|_| self.is_open())?;
+        let target = self.list_target.take()?;
+        if !self.is_open() {
+            return None;
+        }
         let secrets = std::mem::take(&mut self.used_secrets);
         let is_encrypted = self.formats().iter().any(|format| format.can_encrypt());
         // A message that is only signed needs no secret. It gets no list, so that none is unprotected by mistake.

@@ -275,7 +275,9 @@ impl Sink for Survey<'_> {
         if let Some(member) = self.members.last_mut() {
             self.has_gap |= !is_complete && !member.is_unsupported;
             member.is_complete = is_complete;
-            if let Some((hasher, expected)) = self.digest.take().filter(|_| !member.is_unsupported) {
+            if let Some((hasher, expected)) = self.digest.take()
+                && !member.is_unsupported
+            {
                 let is_same = expected.digest.as_ref().is_some_and(|(_, digest)| hasher.finish_one() == *digest);
                 member.comparison = compare(is_same, &expected, member.mtime);
             }

@@ -115,7 +115,10 @@ fn ends_inside_rows(path: &ArchivePath, head: &[u8]) -> io::Result<bool> {
     const TAIL_BYTES: u64 = 256;
 
     let has_rows = String::from_utf8_lossy(head).to_ascii_lowercase().contains("\ninsert ");
-    let Some(path) = path.file().filter(|_| has_rows) else { return Ok(false) };
+    if !has_rows {
+        return Ok(false);
+    }
+    let Some(path) = path.file() else { return Ok(false) };
     let mut file = std::fs::File::open(path)?;
     file.seek(SeekFrom::Start(file.metadata()?.len().saturating_sub(TAIL_BYTES)))?;
     let mut tail = Vec::new();

@@ -106,7 +106,9 @@ impl FoundArchives {
     /// Adds the backups at `paths` like [`Self::at`], but also treats a missing or inaccessible path as an archive, so
     /// that its verification reports the problem.
     pub fn with_unreadable(mut self, paths: &[ArchivePath]) -> Self {
-        without_later_parts(paths).for_each(|path| self.add(path));
+        for path in without_later_parts(paths) {
+            self.add(path);
+        }
         self.add_lone_manifests();
         self
     }

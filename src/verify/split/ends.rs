@@ -60,7 +60,10 @@ pub(super) enum PartZero {
 pub(super) fn part_zero_of_tar(parts: &[Part]) -> PartZero {
     let is_zeros = |end: Vec<u8>| end.iter().all(|byte| *byte == 0);
     let is_padded = last_bytes(parts, PADDED_END_BYTES).is_some_and(is_zeros);
-    let Some(first) = parts.first().filter(|_| is_padded) else { return PartZero::Unknown };
+    if !is_padded {
+        return PartZero::Unknown;
+    }
+    let Some(first) = parts.first() else { return PartZero::Unknown };
 
     let bytes = parts.iter().fold(0_u64, |sum, part| sum.saturating_add(part.bytes));
     let fits_without_part = bytes.is_multiple_of(TAR_RECORD_BYTES);

@@ -95,7 +95,10 @@ impl SplitArchive {
 
     /// Returns an archive without a start if the file at `path` looks like a backup, but continues the parts before it.
     fn later_part(path: &ArchivePath) -> Option<Self> {
-        let name = path.file_name().filter(|_| is_cheap_to_search(path))?;
+        let name = path.file_name()?;
+        if !is_cheap_to_search(path) {
+            return None;
+        }
         PartName::readings(name).find_map(|counter| {
             let names = std::iter::successors(counter.previous(), PartName::previous).take(MAX_PARTS);
             let mut earlier = names.map_while(|name| Part::next_to(path, &name)).peekable();
@@ -179,7 +182,10 @@ impl SplitArchive {
 
     /// Like [`Self::find`], but only for a part that has the joined name, such as `site.tar.gz` before `site.tar.gz.1`.
     pub(crate) fn without_counter(path: &ArchivePath) -> Option<Self> {
-        let name = path.file_name().filter(|_| is_cheap_to_search(path))?;
+        let name = path.file_name()?;
+        if !is_cheap_to_search(path) {
+            return None;
+        }
         let second = PartName::possible_seconds(name).find(|second| Part::next_to(path, second).is_some())?;
         let mut parts = vec![Part::at(path)?];
         parts.extend(later_parts(path, Some(second.clone())));
@@ -203,7 +209,10 @@ impl SplitArchive {
 
     /// Notes whether the parts of a plain archive, which begin with `counter`, may have lost a part before that.
     fn with_check_of_part_zero(self, counter: &PartName, head: &Head) -> Self {
-        let Some(part_zero) = counter.previous().filter(|_| head.is_plain_archive()) else { return self };
+        if !head.is_plain_archive() {
+            return self;
+        }
+        let Some(part_zero) = counter.previous() else { return self };
         let evidence = if head.is_tar() && !self.has_gap() { part_zero_of_tar(&self.parts) } else { PartZero::Unknown };
         match evidence {
             PartZero::Lost => Self { missing_start: Some(part_zero.name()), ..self },

@@ -20,7 +20,10 @@ impl SplitArchive {
         if first.name() == self.joined_name {
             return Some(first.path.clone());
         }
-        let path = first.path.with_file_name(&self.joined_name).filter(|_| !self.joined_name.is_empty())?;
+        if self.joined_name.is_empty() {
+            return None;
+        }
+        let path = first.path.with_file_name(&self.joined_name)?;
         // A file of the same size is taken for the archive that was split.
         let is_unrelated = Part::at(&path).is_some_and(|file| file.bytes != self.bytes());
         (!is_unrelated && !path.is_directory()).then_some(path)

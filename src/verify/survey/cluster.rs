@@ -76,7 +76,9 @@ impl ClusterState {
     }
 
     pub(super) fn end(&mut self) {
-        if let Some((path, mut content)) = self.current.take().filter(|_| self.held_bytes <= MAX_HELD_BYTES) {
+        if let Some((path, mut content)) = self.current.take()
+            && self.held_bytes <= MAX_HELD_BYTES
+        {
             content.extend(std::iter::repeat_n(0, self.zeros.min(KEPT_ZEROS)));
             self.files.insert(path, content);
         }
@@ -136,7 +138,10 @@ impl ClusterState {
             return Err("its Raft log is too large; `veritar rehearse` counts the objects");
         }
         let key_file = self.files.iter().find_map(|(path, content)| Some((path.strip_suffix(KEY_FILE)?, content)));
-        let Some((root, key_file)) = key_file.filter(|_| self.files.len() > 1) else { return Ok(Default::default()) };
+        if self.files.len() <= 1 {
+            return Ok(Default::default());
+        }
+        let Some((root, key_file)) = key_file else { return Ok(Default::default()) };
         let keys: Vec<UnlockKey> = self.unlock_keys.iter().filter_map(UnlockKey::parse).collect();
         let unlocked = unlock_key_file(key_file, &keys).map_err(|_| "the swarm is locked; add --unlock-key-file")?;
         let mut store = SwarmStore::new(unlocked.as_ref().map_or(key_file, Secret::reveal)).ok_or(UNREADABLE)?;

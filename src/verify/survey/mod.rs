@@ -137,7 +137,9 @@ impl Survey {
             sizes.add(&path, self.bytes);
             self.total_bytes = self.total_bytes.saturating_add(self.bytes);
         }
-        self.cluster.iter_mut().for_each(ClusterState::end);
+        if let Some(cluster) = &mut self.cluster {
+            cluster.end();
+        }
     }
 
     /// Adds a file that a restore creates.
@@ -173,7 +175,9 @@ impl Survey {
         if facts.duplicity.as_ref().is_none_or(|chain| chain.bytes.is_some()) {
             facts.required = self.recorded.matches();
         }
-        if let Some(cluster) = self.cluster.as_ref().filter(|_| self.wants_swarm_settings) {
+        if let Some(cluster) = self.cluster.as_ref()
+            && self.wants_swarm_settings
+        {
             cluster.add_settings(facts);
         }
     }

@@ -125,7 +125,15 @@ fn rows_of_federated_and_merged_tables_are_not_added_to_other_tables() {
         mariadb-dump app > plain.sql; restore plain.sql; cat warnings
         mariadb-dump --skip-no-data-med --skip-disable-keys app | mariadb copy; goods shop"#
     ));
-    assert_eq!(out, "2 1 1 of merged, remote are\n".repeat(3) + "4\n");
+    let [first, second, third, without_veritar] = out.lines().collect::<Vec<_>>()[..] else { panic!("{out}") };
+    for restore in [first, second, third] {
+        let facts: Vec<&str> = restore.splitn(4, ' ').collect();
+        assert_eq!(facts[0], "2", "the live table is unchanged");
+        assert_eq!(facts[1], "1", "the rows of the merged table are not added twice");
+        assert_eq!(facts[2], "1", "a column with the name `engine` does not matter");
+        assert_eq!(facts[3], "of merged, remote are", "the warning names both tables");
+    }
+    assert_eq!(without_veritar, "4", "the dump itself doubles the live rows");
 }
 
 /// Defines `define SQL`, which replaces the routines, views and triggers of `shop`, and dumps it with and without a

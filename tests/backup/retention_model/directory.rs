@@ -6,7 +6,7 @@ use std::path::Path;
 
 use jiff::Timestamp;
 use veritar_backup::{
-    ArchiveCondition, EarlierBackups, History, Inventory, JobSelection, LevelEvidence, Retention, StoredArchive,
+    ArchiveCondition, EarlierBackups, Inventory, JobSelection, LevelEvidence, Retention, StoredArchive, StoredReceipts,
     join_job, join_series, plan_deletions, record_level,
 };
 use veritar_history::document::{ArchiveRecord, KeptArchive, Overall, PathPresence, Receipt, Report, Scope};
@@ -37,7 +37,7 @@ pub struct Run<'a> {
 
 #[derive(Default)]
 pub struct Directory {
-    pub history: History,
+    pub history: StoredReceipts,
     /// The files in each archive that exists.
     pub archives: BTreeMap<String, Files>,
     /// The complete receipts of all archives, including the deleted ones.

@@ -7,7 +7,7 @@ use std::path::Path;
 use jiff::Timestamp;
 use serde_json::json;
 use veritar_backup::{
-    ArchiveCondition, EarlierArchives, History, Inventory, JobSelection, Opening, Retention, StoredArchive,
+    ArchiveCondition, EarlierArchives, Inventory, JobSelection, Opening, Retention, StoredArchive, StoredReceipts,
     compare_secrets, join_series, plan_deletions,
 };
 use veritar_core::{TableSize, TableSizes};
@@ -41,7 +41,7 @@ pub struct Site {
     pub policy: Retention,
     pub deletions: usize,
     pub warnings: Vec<String>,
-    history: History,
+    history: StoredReceipts,
     /// The complete baseline in the receipt of each archive.
     baselines: BTreeMap<String, Baseline>,
     blindness: Blindness,
@@ -54,7 +54,7 @@ impl Site {
             policy,
             deletions: 0,
             warnings: Vec::new(),
-            history: History::default(),
+            history: StoredReceipts::default(),
             baselines: BTreeMap::new(),
             blindness,
         }

@@ -65,7 +65,7 @@ impl ZipWalk<'_> {
         let central = central.as_ref();
         // The sizes and the type are only taken from an entry that agrees with the local header.
         let is_contradicted = central.zip(header.sums).is_some_and(|(central, sums)| central.sums != sums);
-        let central = central.filter(|_| !is_contradicted);
+        let central = if is_contradicted { None } else { central };
         // A damaged directory must not spoil a member whose own descriptor confirms it.
         let announced = header.sums.or(central.filter(|_| !self.options.salvage).map(|central| central.sums));
         let announced = announced.filter(|sums| !(is_in_memory && may_be_wrapped(&header, *sums, rest)));

@@ -389,7 +389,10 @@ impl<'a> Checks<'a> {
 
     /// Reports a series whose archives were all deleted. Returns `None` if it was never repeated.
     fn report_vanished(&mut self) -> Option<()> {
-        let last = self.backups.last().filter(|_| self.backups.len() > 1)?;
+        if self.backups.len() <= 1 {
+            return None;
+        }
+        let last = self.backups.last()?;
         let message = format!("all archives are gone; an earlier audit found {} as the newest", last.name());
         let fix =
             format!("Find out who has deleted or moved the archives. {}", how_to_ignore(self.name, self.group.table));

@@ -21,7 +21,9 @@ impl<'a> Checks<'a> {
             let date = rehearsal.started.strftime("%Y-%m-%d");
             finding(&code::AUDIT_REHEARSAL_FAILED, format!("the rehearsal of {} on {date} failed", backup.name()))
         };
-        if let Some(rehearsal) = self.rehearsal(newest).filter(|_| self.has_failed_rehearsal(newest)) {
+        if let Some(rehearsal) = self.rehearsal(newest)
+            && self.has_failed_rehearsal(newest)
+        {
             self.add(failure(newest, rehearsal));
             return;
         }

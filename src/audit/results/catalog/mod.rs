@@ -220,7 +220,8 @@ impl CatalogEntry {
     /// Stores the overview of an intact archive, which was read with [`Self::target`].
     pub fn store_overview(&self, settings: &OverviewSettings, verification: &Verification) {
         // The overview of encrypted members depends on further secrets, which would not protect it.
-        let json = ShownArchive::to_stored(verification).filter(|_| !verification.contents.has_encrypted_members);
+        let json =
+            if verification.contents.has_encrypted_members { None } else { ShownArchive::to_stored(verification) };
         let Some(json) = json else { return self.remove(OVERVIEW_SUFFIX) };
         let Some(mut file) = self.create(OVERVIEW_SUFFIX, &settings.0) else { return };
         if file.write_all(&json).is_ok() {

@@ -20,7 +20,7 @@ pub(super) fn write(out: &mut dyn Write, args: &ExtractArgs, finished: &Finished
 
 fn report(args: &ExtractArgs, finished: &Finished) -> ExtractionReport {
     // The layers of a temporary archive with salvaged members would say nothing about the damaged one.
-    let original = finished.extraction.as_ref().filter(|_| finished.new_archive().is_none());
+    let original = if finished.new_archive().is_none() { finished.extraction.as_ref() } else { None };
     let outcomes = original.into_iter().flat_map(|extraction| extraction.verifications());
     let records: Vec<_> =
         outcomes.map(|outcome| archive_record(&ArchiveReport::Outcome(Box::new(outcome)), None)).collect();
@@ -54,7 +54,9 @@ fn salvage(finished: &Finished) -> SalvageReport {
         ..SalvageReport::default()
     };
     let names = finished.repair.as_ref().and_then(|repair| repair.names.as_ref());
-    if let Some(names) = names.filter(|_| finished.extracted().is_some()) {
+    if let Some(names) = names
+        && finished.extracted().is_some()
+    {
         report.member_list = Some(names.member_list.clone());
         report.damaged_directory.clone_from(&names.damaged_directory);
     }

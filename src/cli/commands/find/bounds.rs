@@ -52,7 +52,10 @@ impl BoundsArgs {
 
 fn time(typed: &str) -> Result<Timestamp, &'static str> {
     let ago = || {
-        let age = parse_duration(typed).filter(|_| typed.ends_with(char::is_alphabetic))?;
+        if !typed.ends_with(char::is_alphabetic) {
+            return None;
+        }
+        let age = parse_duration(typed)?;
         jiff::Timestamp::now().checked_sub(SignedDuration::try_from(age).ok()?).ok()
     };
     let time = time_range::parse(typed, &time_range::local_zone()).map(|range| range.earliest).or_else(ago);

@@ -172,7 +172,7 @@ impl MemberSearch {
         };
         let add_unchanged = |path: &[u8]| self.add_unchanged(path, &mut found.borrow_mut());
         // In some character sets, even ASCII bytes stand for other letters.
-        let filter = self.name_filter.as_ref().filter(|_| charset.is_none());
+        let filter = if charset.is_none() { self.name_filter.as_ref() } else { None };
         let replayed = list.replay_with_unchanged(filter, &mut receive, &add_unchanged)?;
         let reading = replayed.try_map(|of_all_members| {
             tally = of_all_members;

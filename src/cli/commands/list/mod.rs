@@ -264,7 +264,9 @@ fn list_members(
     let new_lister = |reader: Option<&ArchiveReader>| {
         let new_hasher = |_| MemberHasher::new(hashes, WorkerPool::new(hashing_threads));
         let mut hasher = reader.filter(|_| hashes.any()).map(new_hasher);
-        if let Some(hasher) = hasher.as_mut().filter(|_| reader.is_some_and(ArchiveReader::has_mapped_members)) {
+        if let Some(hasher) = hasher.as_mut()
+            && reader.is_some_and(ArchiveReader::has_mapped_members)
+        {
             hasher.expect_mapped_content();
         }
         // Listings contain no colours, so the output needs no filter that removes them.
@@ -296,7 +298,9 @@ fn list_members(
         if wants_charset_hint(args, format) {
             lister.guesser = Some(Box::default());
         }
-        if let Some(reader) = reader.filter(|_| args.file_offsets) {
+        if let Some(reader) = reader
+            && args.file_offsets
+        {
             lister.locator = Some(FileLocator::new(&paths, volumes, reader.formats(), &options));
         }
 

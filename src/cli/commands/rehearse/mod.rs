@@ -327,7 +327,9 @@ fn finish(
         let text = |out: &mut dyn Write| out.write_all(output::plain_text(|text| write(text, file.format))?.as_bytes());
         errors.extend(file.write(text).err());
     }
-    errors.iter().for_each(CliError::print);
+    for error in errors.iter() {
+        error.print();
+    }
     // An error in writing does not hide a failed verdict.
     Ok(if errors.is_empty() { exit } else { exit.worse(Exit::InputOutput) })
 }

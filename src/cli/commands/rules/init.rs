@@ -424,7 +424,9 @@ impl Sink for Drafter {
 
     fn hole(&mut self, bytes: u64) -> ControlFlow<()> {
         if !self.is_after_end && !self.current.is_empty() {
-            zeros(bytes).for_each(|piece| self.feed(&piece));
+            for piece in zeros(bytes) {
+                self.feed(&piece);
+            }
         }
         ControlFlow::Continue(())
     }

@@ -388,7 +388,9 @@ mod tests {
         for level in [Compression::best(), Compression::none()] {
             let mut encoder = DeflateEncoder::new(&mut input, level);
             for block in 0..12_u32 {
-                (0..200).for_each(|line| writeln!(encoder, "{}", block.pow(3).saturating_mul(line)).unwrap());
+                for line in 0..200 {
+                    writeln!(encoder, "{}", block.pow(3).saturating_mul(line)).unwrap();
+                }
                 encoder.flush().unwrap();
             }
             encoder.finish().unwrap();

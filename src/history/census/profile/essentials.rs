@@ -148,7 +148,9 @@ impl Essentials {
 
     /// Removes the paths, and keeps only their hashes.
     pub fn forget_names(&mut self) {
-        self.files.values_mut().for_each(|file| file.path = None);
+        for file in self.files.values_mut() {
+            file.path = None;
+        }
     }
 }
 

@@ -230,7 +230,8 @@ impl CensusTaker {
                 self.place.levels().filter(|(_, level)| level.is_item && level.is_volatile() == files.is_volatile)
             {
                 // `git gc` packs thousands of files into one.
-                let count = files.count.filter(|_| !name.strip_suffix("/objects").unwrap_or(name).ends_with(".git"));
+                let count =
+                    if name.strip_suffix("/objects").unwrap_or(name).ends_with(".git") { None } else { files.count };
                 if !self.directories.add(name, Item { count, ..files }) {
                     break;
                 }

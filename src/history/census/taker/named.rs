@@ -34,7 +34,7 @@ struct Totals {
 pub(super) struct NamedPaths {
     /// The totals by the path in the archive.
     totals: BTreeMap<Vec<u8>, Totals>,
-    /// This place takes no role from a named path, or from the directories around it.
+    /// If the user backs up `/var/cache/app`, its files count as data here, although the path contains `cache`.
     place: Place,
     /// Gives the ordinary names and roles.
     ordinary_place: Place,

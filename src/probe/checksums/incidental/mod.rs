@@ -151,7 +151,10 @@ impl<T> IncidentalLists<T> {
                 faults.add_not_compared(link.file.path, link.file.offset, message);
                 continue;
             };
-            let Some(list) = list_in(source).filter(|_| is_incidental(tag)) else { continue };
+            if !is_incidental(tag) {
+                continue;
+            }
+            let Some(list) = list_in(source) else { continue };
             if held_bytes > self.max_bytes {
                 omitted = omitted.saturating_add(1);
                 continue;

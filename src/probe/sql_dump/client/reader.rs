@@ -112,7 +112,7 @@ impl Builder {
         }
 
         let is_definition = verb.is_any("create alter drop");
-        let object = rest.iter().position(|token| token.is_any(OBJECTS)).filter(|_| is_definition);
+        let object = if is_definition { rest.iter().position(|token| token.is_any(OBJECTS)) } else { None };
         let object = object.and_then(|position| rest.get(position..)?.split_first());
         if statement.tokens.contains(&Token::Symbol(b'.')) || object.is_some() {
             self.add_references(&statement.tokens, object.map(|(kind, _)| kind));

@@ -78,7 +78,10 @@ impl<'t> References<'t> {
 
             let is_number = matches!(token, Token::Word(word) if word.iter().all(u8::is_ascii_digit));
             let is_variable_or_host = *previous == Token::Symbol(b'@');
-            if let Some(name) = token.name().filter(|_| !is_number && !is_variable_or_host) {
+            if let Some(name) = token.name()
+                && !is_number
+                && !is_variable_or_host
+            {
                 if previous.is("references") {
                     scanner.found.parents.insert(name);
                 } else {

@@ -37,7 +37,9 @@ impl ScriptReader {
     pub(super) fn update(&mut self, mut bytes: &[u8]) {
         while !bytes.is_empty() {
             let (piece, rest) = bytes.split_at(bytes.len().min(self.until_comparison));
-            self.readings.iter_mut().for_each(|reading| reading.update(piece));
+            for reading in &mut self.readings {
+                reading.update(piece);
+            }
             self.until_comparison = self.until_comparison.saturating_sub(piece.len());
             if self.until_comparison == 0 {
                 let fewest = self.readings.iter().map(Lexer::oddities).min().unwrap_or_default();
