@@ -68,6 +68,10 @@ fn best_trial<'s>(samples: &'s [Sample<'s>]) -> Option<Trial<'s>> {
     readings.filter_map(shortest_valid).filter(Trial::is_credible).min_by_key(|trial| Reverse(trial.merit()))
 }
 
+fn moves_with(times: &Rhythm, names: &Rhythm) -> bool {
+    times.span() * 3 >= names.span()
+}
+
 /// A reading that is valid for all names.
 struct Trial<'s> {
     reading: Reading,
@@ -126,12 +130,20 @@ impl<'s> Trial<'s> {
 
     /// Whether the times of the files, or those of their members, move with the names.
     fn is_confirmed(&self) -> bool {
-        let agrees = |time: fn(&Sample<'_>) -> Option<i64>| {
-            let times: Rhythm = self.samples.iter().filter_map(time).collect();
-            let moves = times.span() * 3 >= self.rhythm.span();
-            moves && most(self.pairs().map(|(sample, stamp)| time(sample).is_some_and(|time| stamp.allows(time))))
-        };
-        agrees(|sample| sample.modified) || agrees(|sample| sample.newest_member)
+        self.is_confirmed_by(|sample| sample.modified) || self.is_confirmed_by(|sample| sample.newest_member)
+    }
+
+    fn is_confirmed_by(&self, time: fn(&Sample<'_>) -> Option<i64>) -> bool {
+        let agrees = |(sample, stamp): &(&Sample<'_>, &Stamp)| time(sample).is_some_and(|time| stamp.allows(time));
+        let times: Rhythm = self.samples.iter().filter_map(time).collect();
+        if !moves_with(&times, &self.rhythm) || !most(self.pairs().map(|pair| agrees(&pair))) {
+            return false;
+        }
+
+        // Files that were copied on 2 January fit both `01-01` and `01-02`. Another file must not supply the movement.
+        let agreeing_times = self.pairs().filter(agrees).filter_map(|(sample, _)| time(sample)).collect();
+        let agreeing_names = self.pairs().filter(agrees).map(|(_, stamp)| stamp.start).collect();
+        self.has_year() || moves_with(&agreeing_times, &agreeing_names)
     }
 
     /// Whether the dates are regular, alone or with a time after them.

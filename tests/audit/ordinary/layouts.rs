@@ -145,3 +145,15 @@ fn a_cluster_is_checked_against_its_schedule() {
         assert_eq!((exit, report.contains("its schedule allows")), (expected, expected == 1), "{report}");
     }
 }
+
+#[test]
+fn archives_that_are_copied_on_their_anniversary_keep_their_year() {
+    let shell = three_nights_and(&format!(
+        "rm b/*; for day in 3 4 5; do cp {} b/db-2028-01-0$day.sql.gz; done
+         touch -d 2030-01-05T02:00Z b/*; touch -d 2028-01-03T02:00Z b/*-03.sql.gz",
+        at("good/shop.sql.gz")
+    ));
+    let (exit, report) = audit(&shell, "");
+    assert_eq!(exit, 1);
+    assert!(codes(&report["series"][0]).contains(&"audit/too-old"), "{report}");
+}
