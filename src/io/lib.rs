@@ -62,7 +62,7 @@ pub use sha1::Sha1;
 pub use sha256::{LaneGain, Sha256};
 pub use source::{
     BackgroundFold, BufferPool, BufferedSource, CHUNK_BYTES, Chunk, ChunkSender, ChunkStream, ConsumerThread,
-    FileState, JoinedThread, MemorySource, Object, ObjectInfo, ObjectLock, ObjectLockMode, ObjectUrl, PooledBuffer,
+    JoinedThread, MappedFile, MemorySource, Object, ObjectInfo, ObjectLock, ObjectLockMode, ObjectUrl, PooledBuffer,
     ReadAhead, ReadAt, ReaderStream, STORE_WARNINGS, Scratch, SizedFile, Source, SourceReader, SplitSource, Upload,
     chunk_channel, for_each_warm_piece, is_in_cold_storage, leading_zeros, modified_time, open_file, prefetch,
     touch_pages, whole_content, zeros,

@@ -12,7 +12,7 @@ use veritar_archive::{Volume, VolumeLog, join_volumes};
 use veritar_core::{Finding, Location, SuffixRole, code, suffix_role};
 use veritar_envelope::{Format, LayerReport};
 use veritar_io::{
-    ArchivePath, BufferedSource, FileState, Object, ObjectUrl, ReaderStream, Source, modified_time, open_file,
+    ArchivePath, BufferedSource, MappedFile, Object, ObjectUrl, ReaderStream, Source, modified_time, open_file,
 };
 
 use crate::backup_manifest::BackupManifest;
@@ -247,12 +247,12 @@ impl Archive {
         Some(move || Self::of(&location).sharing(&lists).compared_with(records.clone()))
     }
 
-    /// Returns the state of the file, if the archive is one regular file.
-    pub(crate) fn file_state(&self) -> Option<FileState> {
-        match (&self.input, &self.location) {
-            (Input::Path(path), Some(_)) => FileState::at(path),
-            _ => None,
-        }
+    /// If the archive is one regular file, opens it now and returns a second reader for it.
+    pub(crate) fn share_file(&mut self) -> Option<MappedFile> {
+        let (Input::Path(path), Some(_)) = (&self.input, &self.location) else { return None };
+        let file = MappedFile::open(path)?;
+        self.input = Input::Source(Box::new(file.another_reader().ok()?));
+        Some(file)
     }
 
     /// Returns the log of the volumes, if the archive consists of several.

@@ -4,8 +4,8 @@
 //! digests and the archive is a regular file, the first pass therefore only records the paths and sizes.
 //!
 //! The second pass stops after the last such member, so it authenticates no layer. It relies on the first pass for
-//! that, and checks that both have seen the same file: its inode, size and times must be unchanged, and each member
-//! must have the same offset, path and size. Otherwise, there is no verdict.
+//! that. Both read the same open file, whose size and times must be unchanged, and each member must have the same
+//! offset, path and size. Otherwise, there is no verdict.
 
 use std::collections::VecDeque;
 use std::io;
@@ -15,7 +15,7 @@ use std::sync::Arc;
 use tracing::debug;
 use veritar_archive::{MemberAction, Sink, WorkerPool};
 use veritar_core::{Entry, KnownSecrets, normalized};
-use veritar_io::{ArchivePath, Chunk, FileState};
+use veritar_io::{Chunk, MappedFile, Source as _};
 use veritar_probe::{ArchiveFiles, EarlyFile, FileRow};
 
 use crate::archive::Archive;
@@ -26,8 +26,10 @@ use crate::reader::{ArchiveReader, GzipDecoding};
 
 /// An archive that can be read again.
 pub(crate) struct SecondPass {
-    /// The state of the file before the first pass.
-    pub(crate) file: FileState,
+    pub(crate) file: MappedFile,
+    /// The name of the archive in reports.
+    pub(crate) name: String,
+    pub(crate) file_name: Option<String>,
     /// The secrets that the first pass has received, so that nobody is asked twice.
     pub(crate) secrets: KnownSecrets,
 }
@@ -38,13 +40,12 @@ impl SecondPass {
         if !files.lacks_needed_digests() {
             return Ok(());
         }
-        let path = ArchivePath::from(self.file.path());
-        debug!("{path}: read again, because its checksum list needs the digests of earlier members");
-        let input_error = |error| Error::Input { archive: path.name(), error };
-        self.file.check_path().map_err(input_error)?;
+        debug!("{}: read again, because its checksum list needs the digests of earlier members", self.name);
+        let input_error = |error| Error::Input { archive: self.name.clone(), error };
+        let source = self.file.another_reader().map_err(input_error)?;
 
         let options = ReadOptions { archive_hashes: HashAlgorithms::NONE, progress: Arc::default(), ..options.clone() };
-        let archive = Archive::of_file(&path);
+        let archive = Archive::from_source(&self.name, Box::new(source)).with_file_name(self.file_name.as_deref());
         let reader = ArchiveReader::open_for(archive, &options, &mut self.secrets, GzipDecoding::Parallel)?;
         let mut hasher = MemberHasher::new(HashAlgorithms::SHA256, WorkerPool::new(options.threads));
         if reader.has_mapped_members() {
@@ -53,7 +54,7 @@ impl SecondPass {
         let sink = EarlyFileHasher { files, hasher, waiting: VecDeque::new(), latest: None, next_offset: 0 };
         reader.walk(sink)?.into_unverified().finish()?;
 
-        self.file.check_path().map_err(input_error)?;
+        self.file.check_unchanged().map_err(input_error)?;
         if files.lacks_needed_digests() {
             let message = "the file had other members when it was read a second time; verify it again";
             return Err(input_error(io::Error::other(message)));

@@ -123,9 +123,12 @@ fn read_without_sidecars(
     let named_paths = std::mem::take(&mut archive.named_paths);
     let survey = std::mem::take(&mut archive.survey);
 
-    let file = if options.read.hashes.any() { None } else { archive.file_state() };
+    let file = if options.read.hashes.any() { None } else { archive.share_file() };
+    let name = archive.name().to_owned();
     let mut reader = ArchiveReader::open_for(archive, &options.read, secrets, GzipDecoding::Parallel)?;
-    let second_pass = file.and_then(|file| Some(SecondPass { file, secrets: reader.offer_second_pass()? }));
+    let second_pass = file.and_then(|file| {
+        Some(SecondPass { file, name, file_name: file_name.clone(), secrets: reader.offer_second_pass()? })
+    });
     let mut read = read_opened(reader, options, secrets, manifest.as_ref(), survey, &named_paths, member_digests)?;
 
     if let Some(now) = options.read.now {
@@ -274,7 +277,7 @@ mod tests {
     use std::path::Path;
 
     use veritar_core::KnownSecrets;
-    use veritar_io::FileState;
+    use veritar_io::MappedFile;
     use veritar_testkit::tarball::Tarball;
 
     use super::*;
@@ -286,7 +289,8 @@ mod tests {
 
     fn second_pass_after(change: impl FnOnce(&Path, &mut SecondPass)) -> Result<(), Error> {
         let directory = tempfile::tempdir().unwrap();
-        let path = directory.path().join("backup.tar");
+        fs::create_dir(directory.path().join("daily.0")).unwrap();
+        let path = directory.path().join("daily.0/backup.tar");
         fs::write(&path, tar_with_list("a", b"old")).unwrap();
         let mut options = VerifyOptions::default();
         options.read.hashes = HashAlgorithms::NONE;
@@ -299,9 +303,16 @@ mod tests {
     }
 
     #[test]
-    fn a_file_that_changes_between_the_passes_gets_no_verdict() {
-        second_pass_after(|_, _| {}).unwrap();
+    fn the_directory_may_be_rotated_between_the_passes() {
+        let rotated = second_pass_after(|path, _| {
+            let directory = path.parent().unwrap();
+            fs::rename(directory, directory.with_extension("1")).unwrap();
+        });
+        assert!(rotated.is_ok(), "{rotated:?}");
+    }
 
+    #[test]
+    fn a_file_that_changes_between_the_passes_gets_no_verdict() {
         let replaced = second_pass_after(|path, _| {
             let new = path.with_extension("new");
             fs::write(&new, tar_with_list("a", b"new")).unwrap();
@@ -311,7 +322,7 @@ mod tests {
 
         let unnoticed = second_pass_after(|path, second_pass| {
             fs::write(path, tar_with_list("b", b"old")).unwrap();
-            second_pass.file = FileState::at(path).unwrap();
+            second_pass.file = MappedFile::open(path).unwrap();
         });
         assert!(matches!(unnoticed, Err(Error::Input { .. })), "changed, although the times are the same");
     }

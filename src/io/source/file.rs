@@ -8,6 +8,7 @@ use std::fs::{File, Metadata};
 use std::io;
 use std::os::unix::fs::MetadataExt as _;
 use std::path::{Path, PathBuf};
+use std::sync::Arc;
 
 use bytes::Bytes;
 use veritar_core::to_usize;
@@ -56,11 +57,11 @@ pub fn open_file(path: &Path) -> io::Result<OpenFile> {
 }
 
 /// A mapped regular file.
-pub(crate) struct MappedFile {
+pub struct MappedFile {
     file: File,
     bytes: Bytes,
     view: MemorySource,
-    map: std::sync::Arc<GuardedMap>,
+    map: Arc<GuardedMap>,
     prefetcher: Option<PagePrefetcher>,
     /// The offset up to which pages have been released.
     released: usize,
@@ -82,7 +83,7 @@ const LAGGING_BYTES: usize = 320 << 20;
 
 /// Metadata that shows whether a file was changed or replaced.
 #[derive(PartialEq, Eq, Debug, Clone)]
-pub struct FileState {
+struct FileState {
     bytes: u64,
     modified: (i64, i64),
     /// The time of the last change of content or attributes. Unlike the modification time, programs cannot set it.
@@ -93,25 +94,6 @@ pub struct FileState {
 }
 
 impl FileState {
-    /// Records the state of the file at `path`, if that is a regular file with content.
-    pub fn at(path: &Path) -> Option<Self> {
-        let metadata = std::fs::metadata(path).ok()?;
-        (metadata.is_file() && metadata.len() > 0).then(|| Self::of(&metadata, path))
-    }
-
-    /// Returns the path of the file.
-    pub fn path(&self) -> &Path {
-        &self.path
-    }
-
-    /// Checks that the path still leads to the same version of the same file.
-    ///
-    /// # Errors
-    /// The file was changed, replaced or removed.
-    pub fn check_path(&self) -> io::Result<()> {
-        self.compare(&std::fs::metadata(&self.path)?)
-    }
-
     fn of(metadata: &Metadata, path: &Path) -> Self {
         Self {
             bytes: metadata.len(),
@@ -124,11 +106,7 @@ impl FileState {
 
     /// Fails if the file was changed or replaced after this state was recorded.
     fn check_unchanged(&self, file: &File) -> io::Result<()> {
-        self.compare(&file.metadata()?)
-    }
-
-    fn compare(&self, metadata: &Metadata) -> io::Result<()> {
-        let now = Self::of(metadata, &self.path);
+        let now = Self::of(&file.metadata()?, &self.path);
         if now.bytes < self.bytes {
             let message = format!(
                 "the file was truncated from {} to {} bytes while it was read; verify it again after it has been \
@@ -158,7 +136,7 @@ impl FileState {
 }
 
 /// Keeps the map alive as long as any chunk of it.
-struct SharedMap(std::sync::Arc<GuardedMap>);
+struct SharedMap(Arc<GuardedMap>);
 
 impl AsRef<[u8]> for SharedMap {
     fn as_ref(&self) -> &[u8] {
@@ -167,11 +145,34 @@ impl AsRef<[u8]> for SharedMap {
 }
 
 impl MappedFile {
+    /// Maps the regular file at `path`. Returns `None` if that is impossible, and [`open_file`] is needed.
+    pub fn open(path: &Path) -> Option<Self> {
+        // Opening a pipe would disturb its writer.
+        if !path.is_file() {
+            return None;
+        }
+        let file = File::open(path).ok()?;
+        let metadata = file.metadata().ok()?;
+        if metadata.is_file() && metadata.len() > 0 { Self::new(&file, &FileState::of(&metadata, path)) } else { None }
+    }
+
+    /// Returns another reader at the start of the same map. Both notice any change since the file was opened.
+    ///
+    /// # Errors
+    /// The process has too many open files.
+    pub fn another_reader(&self) -> io::Result<Self> {
+        Self::with_map(&self.file, &self.opened, Arc::clone(&self.map))
+    }
+
     fn new(file: &File, opened: &FileState) -> Option<Self> {
-        let map = std::sync::Arc::new(GuardedMap::new(file, usize::try_from(opened.bytes).ok()?)?);
-        let bytes = Bytes::from_owner(SharedMap(std::sync::Arc::clone(&map)));
-        Some(Self {
-            file: file.try_clone().ok()?,
+        let map = Arc::new(GuardedMap::new(file, usize::try_from(opened.bytes).ok()?)?);
+        Self::with_map(file, opened, map).ok()
+    }
+
+    fn with_map(file: &File, opened: &FileState, map: Arc<GuardedMap>) -> io::Result<Self> {
+        let bytes = Bytes::from_owner(SharedMap(Arc::clone(&map)));
+        Ok(Self {
+            file: file.try_clone()?,
             view: MemorySource::new(bytes.clone()),
             bytes,
             map,

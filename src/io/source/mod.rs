@@ -23,7 +23,7 @@ pub use channel::{ChunkSender, chunk_channel};
 pub use chunk::{BufferPool, BufferedSource, Chunk, ChunkStream, PooledBuffer, leading_zeros, zeros};
 pub use consumer_thread::{ConsumerThread, JoinedThread};
 pub(crate) use file::OpenFile;
-pub use file::{FileState, modified_time, open_file};
+pub use file::{MappedFile, modified_time, open_file};
 pub use guarded_map::prefetch;
 pub use memory::{MemorySource, SplitSource};
 pub use object::{

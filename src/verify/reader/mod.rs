@@ -119,7 +119,8 @@ pub struct ArchiveReader {
     list_target: Option<Arc<dyn ListTarget>>,
     /// The secrets that have opened the layers. They protect the list.
     used_secrets: Vec<UsedSecret>,
-    given_secrets: KnownSecrets,
+    /// The secrets from the provider, if they suffice to open the layers again.
+    given_secrets: Option<KnownSecrets>,
     expects_second_pass: bool,
     zip_passwords: Vec<Secret>,
     is_named_like_encrypted: bool,
@@ -223,6 +224,7 @@ impl ArchiveReader {
             error: None,
             used: Vec::new(),
             given: KnownSecrets::default(),
+            has_read_data_key: false,
         };
         // A budget limits the total work for a file, including all archives inside it. An inner archive already has
         // a share of the budget of its outer archive. Any other archive gets a new budget.
@@ -245,7 +247,8 @@ impl ArchiveReader {
         if let Some(error) = checked_secrets.error {
             return Err(Error::Secret(error));
         }
-        let (used_secrets, given_secrets) = (checked_secrets.used, checked_secrets.given);
+        let used_secrets = checked_secrets.used;
+        let given_secrets = (!checked_secrets.has_read_data_key).then_some(checked_secrets.given);
 
         let input_error = |error| Error::Input { archive: name.clone(), error };
         let mut salvaged = None;
@@ -445,9 +448,12 @@ impl ArchiveReader {
     pub(crate) fn offer_second_pass(&mut self) -> Option<KnownSecrets> {
         // These decoders are much slower than hashing, so there is little to gain and much to repeat.
         let is_slow = |format: &Format| matches!(format, Format::Xz | Format::Bzip2 | Format::Lzip | Format::Compress);
-        self.expects_second_pass =
-            self.kind == ContentKind::Tar && !self.salvage && !self.formats().iter().any(is_slow);
-        self.expects_second_pass.then(|| std::mem::take(&mut self.given_secrets))
+        if self.kind != ContentKind::Tar || self.salvage || self.formats().iter().any(is_slow) {
+            return None;
+        }
+        let secrets = self.given_secrets.take()?;
+        self.expects_second_pass = true;
+        Some(secrets)
     }
 
     pub(crate) fn expects_second_pass(&self) -> bool {

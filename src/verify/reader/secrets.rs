@@ -17,6 +17,7 @@ pub(super) struct CheckedSecrets<'a> {
     pub(super) used: Vec<UsedSecret>,
     /// All secrets that the provider has returned.
     pub(super) given: KnownSecrets,
+    pub(super) has_read_data_key: bool,
 }
 
 impl CheckedSecrets<'_> {
@@ -57,7 +58,9 @@ impl SecretProvider for CheckedSecrets<'_> {
 
         let Some(path) = &self.data_key else { return Ok(None) };
         let with_name = |error: io::Error| io::Error::new(error.kind(), format!("its data key {path}: {error}"));
-        Ok(path.read_if_exists(MAX_BYTES).map_err(with_name)?.map(|(_, bytes)| bytes))
+        let file = path.read_if_exists(MAX_BYTES).map_err(with_name)?;
+        self.has_read_data_key |= file.is_some();
+        Ok(file.map(|(_, bytes)| bytes))
     }
 
     fn note_used(&mut self, used: UsedSecret) {
