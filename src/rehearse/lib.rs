@@ -65,6 +65,9 @@ pub use work_dir::WorkDir;
 pub use extract::{ExtractError, Extracted, extract_archive};
 pub use swarm::compare_swarm;
 
+/// The product in the report on an archive that no rules match.
+const UNKNOWN_PRODUCT: &str = "unknown";
+
 /// The settings that all rehearsals of a run share.
 #[derive(Debug, Clone, Default)]
 pub struct RehearsalOptions {
@@ -342,7 +345,7 @@ impl VerifiedArchive<'_> {
     /// Returns the product of the first rule set that applied, or `unknown`.
     pub fn product(&self) -> &str {
         let rules = if content::is_of_unknown_product(self.outcome) { None } else { self.outcome.rules.first() };
-        rules.map_or("unknown", |rules| &rules.product)
+        rules.map_or(UNKNOWN_PRODUCT, |rules| &rules.product)
     }
 
     /// Whether the restore needs the sandbox that only root can create.

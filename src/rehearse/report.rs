@@ -149,7 +149,8 @@ impl From<&Rehearsal> for RehearsedArchive {
 
 fn write_rehearsal(out: &mut dyn TextWriter, rehearsal: &Rehearsal) -> io::Result<()> {
     let source = escaped(rehearsal.source.as_bytes());
-    writeln!(out, "{} {source}: {}", styled_verdict(rehearsal.verdict()), escaped_message(&rehearsal.product))?;
+    let product = if rehearsal.product == crate::UNKNOWN_PRODUCT { "unknown product" } else { &rehearsal.product };
+    writeln!(out, "{} {source}: {}", styled_verdict(rehearsal.verdict()), escaped_message(product))?;
     if let Some(error) = &rehearsal.error {
         writeln!(out, "  error: {}", escaped_message(error))?;
     }

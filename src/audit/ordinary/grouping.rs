@@ -118,7 +118,7 @@ impl<'a> Group<'a> {
                 grouping.log_membership(&member.file.describe(), name, self.is_declared);
             }
             if self.whole_name.is_some() {
-                debug!("{path}: only compared with the backups that have the same scope or database");
+                debug!("{path}: the series {name} is divided by scope or database, and each part is checked alone");
             }
         }
     }

@@ -46,7 +46,7 @@ pub(crate) use unread::may_be_backup;
 use std::collections::{BTreeMap, BTreeSet};
 
 use jiff::{SignedDuration, Timestamp};
-use tracing::Level;
+use tracing::{Level, debug};
 use veritar_core::Finding;
 use veritar_core::code::{self, Severity};
 use veritar_history::cluster::AuditedArchive as _;
@@ -382,7 +382,10 @@ impl<'a> AllSeries<'a> {
                 own_groups.push(group);
             }
             match self.why_left_out(group).or(is_alias.then_some("it is a link to another archive, or a copy of it")) {
-                Some(reason) => audit.left_out.push((group.name.clone(), reason)),
+                Some(reason) => {
+                    debug!("the series {} is left out: {reason}", group.series_name());
+                    audit.left_out.push((group.name.clone(), reason));
+                }
                 None => match checks::check_series(group, *sign, self.records, self.observed, options, details) {
                     Some(series) if group.is_unread && series.verdict == Readiness::Ready => {
                         audit.left_out.push((

@@ -47,7 +47,13 @@ impl Series {
                 "The first archive is not known to be a full backup. If it is not one, older files will be missing.",
             );
         }
-        for ((chain, losses), number) in self.recoveries(records).into_iter().zip(1..) {
+        let recoveries = self.recoveries(records);
+        if !recoveries.is_empty()
+            && let Some(by_hand) = steps.last_mut().filter(|step| step.commands.is_empty())
+        {
+            by_hand.needs.push("a copy of the live data, which may still have what this backup lacks".to_owned());
+        }
+        for ((chain, losses), number) in recoveries.into_iter().zip(1..) {
             let archives: Vec<&ArchiveRecord> = chain.iter().filter_map(|index| records.get(*index)).collect();
             let label = &format!("{}-{number}", self.label);
             steps.extend(SeriesRestore { archives: &archives, label, options }.recovery_steps(&losses));

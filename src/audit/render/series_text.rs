@@ -40,7 +40,7 @@ pub(crate) fn write_series(
         write_status(out, series, audit, records)?;
         write_findings(out, series, options, &mut explained)?;
         if let Some(draft) = &series.draft {
-            out.prose("  ", "To state what you expect, adjust this table and add it to veritar.toml:")?;
+            out.prose("  ", "To state what you expect, adjust this table and add it to /etc/veritar/veritar.toml:")?;
             draft.to_string().lines().try_for_each(|line| writeln!(out, "    {line}"))?;
         }
         if let Some(loss) = series.loss(records, &audit.options) {

@@ -437,7 +437,7 @@ impl Results {
             return Ok(Stored::Outdated("its result is damaged", None));
         };
         let reason = if entry.version != version {
-            "it has changed since it was verified"
+            "it has changed since it was verified, at least in its times or sidecar files"
         } else if entry.settings != self.settings_for(archive) {
             "it was verified with other options, rules or secrets, or by another version of veritar"
         } else if entry.age() > MAX_AGE {

@@ -244,6 +244,7 @@ fn lock(options: &BackupOptions, context: &BackupContext) -> Result<TargetDirect
         };
         if !is_waiting {
             is_waiting = true;
+            debug!("waiting, because another run has locked the target");
             context.notify(&format!("waiting up to {} s: {error}", options.lock_timeout.as_secs()));
         }
         context.check_stop()?;

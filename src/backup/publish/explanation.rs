@@ -17,7 +17,7 @@ impl DeletionPlan<'_> {
     /// Writes each decision to the debug log. Lost items are not named, because they are content.
     pub(super) fn log(&self) {
         for (receipt, reasons) in &self.kept {
-            let reasons: Vec<&str> = reasons.iter().map(|reason| reason.as_str()).collect();
+            let reasons: Vec<&str> = reasons.iter().copied().map(logged_reason).collect();
             debug!("{}: kept: {}", receipt.archive, reasons.join(", "));
         }
         for stored in &self.suspect {
@@ -112,5 +112,13 @@ impl DeletionPlan<'_> {
             items.push(counted(more, "other item"));
         }
         Some(items.join(" and "))
+    }
+}
+
+fn logged_reason(reason: KeepReason) -> &'static str {
+    match reason {
+        KeepReason::Newest => "newest good archive",
+        KeepReason::Larger => "all newer archives have less than half of its data",
+        _ => reason.as_str(),
     }
 }

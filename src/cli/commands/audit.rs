@@ -179,6 +179,7 @@ fn print_config(audit: &Audit, found: &FoundArchives) -> Result<Exit, CliError> 
 
     let mut text =
         "# Check each schedule. To name files that a backup must have, add require = [\"PATH\"].\n".to_owned();
+    text += "# Append this to /etc/veritar/veritar.toml, or save it elsewhere and give --config FILE.\n";
     if !audit.sets.is_empty() {
         text += "# The backups of clusters need no tables. Use --parts to state what a cluster consists of.\n";
     }

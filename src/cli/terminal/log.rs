@@ -20,8 +20,8 @@ const VARIABLE: &str = "VERITAR_LOG";
 /// The names of veritar's crates begin with this.
 const OWN_TARGETS: &str = "veritar";
 
-/// This module of `object_store` emits an event before each retry. Its text can contain a signed URL.
-const RETRY_TARGET: &str = "object_store::client::retry";
+/// These modules of `object_store` emit an event before each retry. Its text can contain a signed URL.
+const RETRY_TARGETS: [&str; 2] = ["object_store::client::retry", "object_store::client::get"];
 
 pub(crate) fn start() {
     let Some(level) = std::env::var_os(VARIABLE) else { return };
@@ -31,7 +31,9 @@ pub(crate) fn start() {
         _ => return output::print_warning(&format!("{VARIABLE} is ignored; set it to debug or off")),
     }
 
-    let targets = Targets::new().with_target(OWN_TARGETS, Level::DEBUG).with_target(RETRY_TARGET, Level::INFO);
+    let targets = Targets::new()
+        .with_target(OWN_TARGETS, Level::DEBUG)
+        .with_targets(RETRY_TARGETS.map(|target| (target, Level::INFO)));
     // This only fails in a program that has a log of its own.
     let _ = tracing::subscriber::set_global_default(tracing_subscriber::registry().with(StandardError).with(targets));
     tracing::debug!("veritar {} has started as process {}", env!("CARGO_PKG_VERSION"), std::process::id());
@@ -48,7 +50,7 @@ impl<S: Subscriber> Layer<S> for StandardError {
                 let _ = write!(message, "{value:?}");
             });
         } else {
-            message.push_str("the failed request will be retried after a pause");
+            message.push_str("a request has failed or broken off, and will be retried after a pause");
         }
         output::print_message(&format!("{:.3} debug: {}", Timestamp::now(), escaped_message(&message)));
     }

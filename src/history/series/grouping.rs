@@ -125,7 +125,7 @@ impl Grouping {
         } else if is_declared {
             "it is named like the archives of that series"
         } else {
-            "its path has the same words, apart from dates, counters and suffixes"
+            "that name was inferred from its path"
         }
     }
 

@@ -136,6 +136,16 @@ pub enum ExitStatus {
     Unknown,
 }
 
+impl fmt::Display for ExitStatus {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match self {
+            Self::Code(code) => write!(f, "exit code {code}"),
+            Self::Signal(signal) => write!(f, "signal {signal}"),
+            Self::Unknown => f.write_str("unknown status"),
+        }
+    }
+}
+
 impl CommandRun {
     /// Returns the non-empty lines of [`stderr_tail`](Self::stderr_tail), escaped.
     pub fn stderr_lines(&self) -> Vec<String> {

@@ -113,7 +113,10 @@ pub fn run_command(
     let stderr_tail = stderr.as_mut().map(|stderr| stderr.finish(progress)).unwrap_or_default();
     let pid = process.pid();
     let duration = clock.elapsed();
-    debug!("process {pid} has ended after {duration:.1?} and {} bytes of output: {exit:?}", out.bytes);
+    debug!("process {pid} has ended after {duration:.1?} and {} bytes of output: {exit}", out.bytes);
+    if left_background {
+        debug!("process {pid} has left another process behind, which still has its output open");
+    }
     let run = CommandRun { exit, pid, stdout_bytes: out.bytes, started, duration, stderr_tail, left_background };
     match cause {
         None => Ok(run),

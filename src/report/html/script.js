@@ -206,13 +206,14 @@ const FINDING_KINDS = ["damaged", "incomplete", "flawed", "unchecked", "late", "
 
 /**
  * Groups findings with the same explanation. The most severe come first. Among those, findings that also occur in inconclusive
- * archives come last, and the others are in the order of their kinds.
+ * archives come last, and the others are in the order of their kinds. A missing member comes before its consequences.
  */
 function groupFindings(findings) {
   const groups = groupBy(findings.filter((finding) => !finding.isSymptom), (finding) => [finding.severity, finding.code, finding.why, finding.help].join("\n"));
   const isInconclusive = (group) => group.findings.some((finding) => finding.archive?.verdict === "inconclusive");
   const rank = (group) => 1000 * SEVERITIES.indexOf(group.severity) + 100 * Number(isInconclusive(group))
-    + 10 * FINDING_KINDS.indexOf(group.kind ?? "damaged") + Number(group.rule !== undefined);
+    + 10 * FINDING_KINDS.indexOf(group.kind ?? "damaged") + 2 * Number(group.code !== "rule/missing")
+    + Number(group.rule !== undefined);
   return [...groups.values()].map((same) => ({ ...same[0], findings: same })).sort((one, other) => rank(one) - rank(other));
 }
 
@@ -452,6 +453,7 @@ function advice(allGroups) {
     isGood && report.sets && groups.length === 1 &&
       element("p", {}, `The backups are from ${minute(Math.min(...timesOf(groups[0].parts)))}; they do not contain later changes. `,
         element("a", { href: "#steps-0" }, "How to restore them")),
+    isGood && report.not_checked && element("p", {}, report.not_checked.join(" ")),
     isGood && warnings.length > 0 && element("p", {}, `${plural(warnings.flatMap((group) => group.findings).length, "warning")}, explained below.`),
     spare.length > 0 && [element("h2", {}, "If you must restore now"), element("ul", { class: "steps" }, spare)],
     steps.length > 0 && [

@@ -78,7 +78,12 @@ pub(super) fn explained(error: &object_store::Error) -> io::Error {
         return io::Error::other(incomplete.to_string());
     }
     if is_connection_error(error) {
-        return io::Error::new(kind, format!("no answer from the store: {cause}; check the network and the address"));
+        let advice = if cause.contains("certificate") {
+            "check the server's certificate, and name a private authority in AWS_CA_BUNDLE"
+        } else {
+            "check the network and the address"
+        };
+        return io::Error::new(kind, format!("no answer from the store: {cause}; {advice}"));
     }
     // One of our own errors, which `object_store` has wrapped, already has a suitable message.
     if let Some(io_error) = causes(error).find_map(|cause| cause.downcast_ref::<io::Error>()) {

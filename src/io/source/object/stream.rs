@@ -13,6 +13,7 @@ use bytes::Bytes;
 use futures_util::TryStreamExt as _;
 use tokio::sync::mpsc::{Receiver, Sender, channel};
 use tokio::task::JoinHandle;
+use tracing::debug;
 use veritar_core::to_usize;
 
 use super::checksum::StoredChecksum;
@@ -258,6 +259,7 @@ async fn receive(
         if !object.has_ranges {
             break;
         }
+        debug!("a response has ended early at byte {}, so the rest needs another request", range.start);
     }
     let missing = range.end - range.start;
     Err(io::Error::new(
