@@ -43,7 +43,7 @@ impl ContentBuffer {
         if length > self.bytes.capacity() {
             let mut larger = Zeroizing::new(Vec::with_capacity(length.max(self.bytes.len().saturating_mul(2))));
             larger.extend_from_slice(&self.bytes);
-            self.bytes = larger;
+            discard(std::mem::replace(&mut self.bytes, larger));
         }
     }
 
@@ -59,6 +59,11 @@ impl ContentBuffer {
         }
         Ok(self.bytes)
     }
+}
+
+/// Zeroes and frees `bytes`. `Zeroizing` clears elements one by one, but spare capacity all at once.
+pub(crate) fn discard(mut bytes: Zeroizing<Vec<u8>>) {
+    bytes.clear();
 }
 
 /// Starts a probe that buffers the whole content and then passes it to `check`. If the content exceeds `--limit
@@ -83,7 +88,10 @@ impl<C: FnOnce(&[u8], &mut ProbeResult) + Send> Probe for WholeContentProbe<C> {
     fn finish(self: Box<Self>) -> ProbeResult {
         let mut result = ProbeResult::default();
         match self.buffer.into_bytes() {
-            Ok(bytes) => (self.check)(&bytes, &mut result),
+            Ok(bytes) => {
+                (self.check)(&bytes, &mut result);
+                discard(bytes);
+            }
             Err(fault) => result.push_fault(fault),
         }
         result

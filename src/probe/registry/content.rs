@@ -6,7 +6,7 @@
 use veritar_core::to_u64;
 
 use super::manifest::{JsonKind, parse_manifest};
-use crate::content_buffer::ContentBuffer;
+use crate::content_buffer::{ContentBuffer, discard};
 use crate::evidence::Reference;
 use crate::image::{ImagePartKind, LayerReader, NeededBy, diff_ids};
 use crate::kind::ProbeInput;
@@ -104,12 +104,16 @@ impl BlobContent {
         };
         match buffer.into_bytes() {
             Ok(_) if !self.has_started => BlobRole { may_be_manifest: false, part: None },
-            Ok(content) => match parse_manifest(&content, digest, needed_by, result, references) {
-                (JsonKind::Other, _) => {
-                    BlobRole { may_be_manifest: false, part: diff_ids(&content).map(ImagePartKind::Config) }
-                }
-                (JsonKind::Manifest | JsonKind::Invalid, part) => BlobRole { may_be_manifest: true, part },
-            },
+            Ok(content) => {
+                let role = match parse_manifest(&content, digest, needed_by, result, references) {
+                    (JsonKind::Other, _) => {
+                        BlobRole { may_be_manifest: false, part: diff_ids(&content).map(ImagePartKind::Config) }
+                    }
+                    (JsonKind::Manifest | JsonKind::Invalid, part) => BlobRole { may_be_manifest: true, part },
+                };
+                discard(content);
+                role
+            }
             // The blob was too large to buffer. It may be a manifest whose references were not checked.
             Err(fault) => {
                 result.push_fault(fault);
