@@ -6,25 +6,30 @@ use veritar_history::document::ArchiveRecord;
 
 use crate::Step;
 use crate::command::Command;
-use crate::reading::is_remote;
+use crate::reading::{UserOptions, is_remote};
 
 /// The directory into which the user downloads a backup from an object store.
 const DOWNLOAD: &str = "duplicity-files";
 
-pub(crate) fn step(archive: &ArchiveRecord, chain: &DuplicityChain, directory: &str) -> Step {
+pub(crate) fn step(archive: &ArchiveRecord, chain: &DuplicityChain, directory: &str, options: &UserOptions) -> Step {
     let mut needs = Vec::from_iter(chain.bytes.map(|bytes| format!("about {} of free space", human_bytes(bytes))));
     if is_remote(archive) {
         needs
             .push(format!("a copy of all objects below {} in the directory {DOWNLOAD}", shell_quoted(&archive.source)));
     }
+    let mut command = command(archive, chain, directory);
     if !chain.options.contains("--no-encryption") {
-        needs.push("the passphrase, which duplicity asks for, and any secret key in your keyring".to_owned());
+        match &options.only_passphrase_file {
+            Some(file) => command = format!("PASSPHRASE=$(head -n 1 < {file} | tr -d '\\r') {command}"),
+            None => needs.push("the passphrase, which duplicity asks for".to_owned()),
+        }
+        needs.push("the secret key in your keyring, if the backup is encrypted to one".to_owned());
     }
     let action = match chain.has_several_jobs {
         true => "Restore one job with duplicity, and repeat that with the prefix of each other job in the directory",
         false => "Restore the newest backup into a new directory with duplicity",
     };
-    let commands = vec![Command::Shell(command(archive, chain, directory))];
+    let commands = vec![Command::Shell(command)];
     Step { action: action.to_owned(), needs, commands, ..Step::default() }
 }
 

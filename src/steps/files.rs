@@ -17,7 +17,7 @@ pub(crate) fn step(archives: &[&ArchiveRecord], directory: &str, options: &UserO
     if let [only] = archives
         && let Some(chain) = only.duplicity()
     {
-        return crate::duplicity::step(only, chain, directory);
+        return crate::duplicity::step(only, chain, directory, options);
     }
     let mut step = match archives {
         _ if is_inner_chain(archives) => extract_each(archives, directory, options),

@@ -14,6 +14,8 @@ use crate::rescue::flaws;
 pub struct UserOptions {
     /// The quoted options that name files with secrets. If there are none, veritar asks for the passphrase.
     pub secrets: String,
+    /// The quoted path of the passphrase file, for programs that take only one. It is `None` if there are several.
+    pub only_passphrase_file: Option<String>,
     /// An option that has supplied a passphrase, but whose value is secret itself or will be gone.
     pub unrepeatable_secret: Option<&'static str>,
     /// The values of `--limit`.

@@ -12,7 +12,7 @@ use veritar_io::ArchivePath;
 use veritar_verify::VerifyOptions;
 
 use super::archive_path::path_parser;
-use super::secrets::typed_secret_options;
+use super::secrets::{only_passphrase_file, typed_secret_options};
 use super::selection::SelectionArgs;
 use super::values::{duration, parse_partition};
 use super::{CheckArgs, ItemArgs, ReadArgs, ReportArgs, SearchArgs};
@@ -299,6 +299,7 @@ pub(crate) fn repeated_options(
     let mut options = UserOptions {
         rules,
         secrets: typed_secret_options(keys),
+        only_passphrase_file: only_passphrase_file(keys),
         unrepeatable_secret: unrepeatable.into_iter().flatten().next(),
         limits: reading.effort.limit.clone(),
         ..options_to_repeat(verifying)

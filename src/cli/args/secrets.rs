@@ -350,12 +350,21 @@ pub(crate) fn restore_options(typed: &SecretArgs) -> SecretOptions {
 pub(crate) fn typed_secret_options(typed: &SecretArgs) -> String {
     let mut options = Vec::new();
     for (option, paths) in [("--passphrase-file", &typed.passphrase_file), ("--secret-key", &typed.secret_key)] {
-        let is_lasting = |path: &&PathBuf| path.is_file() && !path.starts_with("/dev") && !path.starts_with(JOB_FILES);
-        for path in paths.iter().filter(is_lasting) {
+        for path in paths.iter().filter(|path| is_lasting(path)) {
             options.push(format!("{option} {}", shell_quoted(&path.to_string_lossy())));
         }
     }
     options.join(" ")
+}
+
+/// Returns the quoted path of the passphrase file, if there is exactly one and the restore steps can name it.
+pub(crate) fn only_passphrase_file(typed: &SecretArgs) -> Option<String> {
+    let [path] = &typed.passphrase_file[..] else { return None };
+    is_lasting(path).then(|| shell_quoted(&path.to_string_lossy()))
+}
+
+fn is_lasting(path: &Path) -> bool {
+    path.is_file() && !path.starts_with("/dev") && !path.starts_with(JOB_FILES)
 }
 
 /// Yields the names for several secrets of one kind, such as `passphrase`, `passphrase-2` and `passphrase-3`.

@@ -55,3 +55,21 @@ fn the_volumes_of_duplicati_are_one_declined_backup() {
     assert_eq!((exit, super::names(&report)), (3, vec!["b"]));
     assert!(report.to_string().contains("rules/declined"));
 }
+
+#[test]
+#[ignore = "nightly: runs duplicity"]
+fn the_step_passes_the_passphrase_to_duplicity() {
+    if !programs(&["duplicity", "gpg", "gpgconf"]) {
+        return;
+    }
+    let shell = Shell::new(
+        "umask 077; mkdir mail; seq 3000 > mail/one; echo 'two words' > 'my key'
+         PASSPHRASE='two words' duplicity --gpg-options=--s2k-count=65536 mail file://chain; gpgconf --kill gpg-agent",
+    );
+    let report = shell.ok("veritar audit chain --passphrase-file 'my key' --format json");
+    assert!(!report.contains("two words"));
+
+    let report: serde_json::Value = serde_json::from_str(&report).unwrap();
+    let command = report["series"][0]["steps"][0]["command"].as_str().unwrap();
+    shell.ok(&format!("{command}\ngpgconf --kill gpg-agent; cmp mail/one restored-*/one"));
+}
