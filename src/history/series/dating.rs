@@ -68,10 +68,6 @@ fn best_trial<'s>(samples: &'s [Sample<'s>]) -> Option<Trial<'s>> {
     readings.filter_map(shortest_valid).filter(Trial::is_credible).min_by_key(|trial| Reverse(trial.merit()))
 }
 
-fn moves_with(times: &Rhythm, names: &Rhythm) -> bool {
-    times.span() * 3 >= names.span()
-}
-
 /// A reading that is valid for all names.
 struct Trial<'s> {
     reading: Reading,
@@ -130,20 +126,30 @@ impl<'s> Trial<'s> {
 
     /// Whether the times of the files, or those of their members, move with the names.
     fn is_confirmed(&self) -> bool {
-        self.is_confirmed_by(|sample| sample.modified) || self.is_confirmed_by(|sample| sample.newest_member)
+        let agrees = |time: fn(&Sample<'_>) -> Option<i64>| {
+            let times: Rhythm = self.samples.iter().filter_map(time).collect();
+            let moves = times.span() * 3 >= self.rhythm.span();
+            moves && most(self.pairs().map(|(sample, stamp)| time(sample).is_some_and(|time| stamp.allows(time))))
+        };
+        agrees(|sample| sample.modified) || agrees(|sample| sample.newest_member)
     }
 
-    fn is_confirmed_by(&self, time: fn(&Sample<'_>) -> Option<i64>) -> bool {
-        let agrees = |(sample, stamp): &(&Sample<'_>, &Stamp)| time(sample).is_some_and(|time| stamp.allows(time));
-        let times: Rhythm = self.samples.iter().filter_map(time).collect();
-        if !moves_with(&times, &self.rhythm) || !most(self.pairs().map(|pair| agrees(&pair))) {
-            return false;
-        }
+    /// Whether three or more days in the names each have a run of their own. A date without a year borrows that of its
+    /// file, so `2028-01-04` and `2028-01-05` would otherwise be confirmed by a copy on 5 January of any year.
+    fn is_written_day_by_day(&self) -> bool {
+        self.has_run_for_each_day(|sample| sample.modified) || self.has_run_for_each_day(|sample| sample.newest_member)
+    }
 
-        // Files that were copied on 2 January fit both `01-01` and `01-02`. Another file must not supply the movement.
-        let agreeing_times = self.pairs().filter(agrees).filter_map(|(sample, _)| time(sample)).collect();
-        let agreeing_names = self.pairs().filter(agrees).map(|(_, stamp)| stamp.start).collect();
-        self.has_year() || moves_with(&agreeing_times, &agreeing_names)
+    fn has_run_for_each_day(&self, time: fn(&Sample<'_>) -> Option<i64>) -> bool {
+        let (mut times, mut days) = (Vec::new(), BTreeSet::new());
+        for (sample, stamp) in self.pairs() {
+            if let Some(time) = time(sample).filter(|time| stamp.allows(*time)) {
+                times.push(time);
+                days.insert(stamp.start);
+            }
+        }
+        let times = Rhythm::from_iter(times);
+        days.len() > 2 && times.runs(BETWEEN_RUNS) > 2 && times.runs(TOGETHER) >= days.len()
     }
 
     /// Whether the dates are regular, alone or with a time after them.
@@ -196,7 +202,7 @@ impl<'s> Trial<'s> {
             is_confirmed_to_the_day: is_confirmed
                 && self.reading.has_day()
                 && (self.rhythm.len() > 1 || self.samples.len() == 1 || self.is_unmistakable())
-                && (self.has_year() || self.rhythm.len() > 2),
+                && (self.has_year() || self.is_written_day_by_day()),
             is_unmistakable: self.is_unmistakable(),
             is_recent: self.is_unmistakable() || (self.has_year() && (-DAY..MAX_SHORT_YEAR_AGE).contains(&self.age())),
             different_times: self.rhythm.len(),
