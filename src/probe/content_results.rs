@@ -69,9 +69,9 @@ impl<T> ContentResults<T> {
             return self.add_databases(checked);
         }
         // Portainer and other programs use the same file format as etcd.
-        let is_by_other_program = result.facts().iter().any(|(name, value)| name == "writer" && value != "etcd");
+        let is_by_etcd = result.facts().iter().any(|(name, value)| name == "writer" && value == "etcd");
         let name = match file {
-            Some(SingleFile::EtcdSnapshot) if is_by_other_program => Some("bbolt database"),
+            Some(SingleFile::EtcdSnapshot) if !is_by_etcd => Some("bbolt database"),
             file => file.map(SingleFile::name),
         };
         let (path, faults) = (clipped_path(path).to_vec(), result.faults().to_vec());
