@@ -92,7 +92,11 @@ fn compare(
 
     let mut own = Baseline::default();
     let mut has_had_secrets = false;
-    for (position, (index, record, time)) in with_records().filter(|_| backups.len() > 1).enumerate() {
+    for (position, (index, record, time)) in with_records().enumerate() {
+        // A single backup has nothing to be compared with, so its census stays packed.
+        if backups.len() == 1 {
+            break;
+        }
         let Some(mut census) = censuses(index) else { continue };
         // Stored results may come from an audit that was given the secrets that this one lacks.
         has_had_secrets |= census.is_confidential;

@@ -31,13 +31,13 @@ pub fn join_job(
 
     let is_first_run = !jobs.last_backups().iter().any(|last| last.is_of_job(receipt));
     let wider = jobs.last_backups().iter().find(|last| receipt.follows(last) && !receipt.covers(last));
-    match wider.filter(|_| is_first_run) {
-        Some(other) if receipt.is_of_other_database(other) => receipt.add_warning(format!(
+    match wider {
+        Some(other) if is_first_run && receipt.is_of_other_database(other) => receipt.add_warning(format!(
             "this seems to be a dump of another database than {}, so it does not replace that archive; check the \
              command, and give each database its own --name",
             escaped_short(other.archive.as_bytes())
         )),
-        Some(wider) => receipt.add_warning(format!(
+        Some(wider) if is_first_run => receipt.add_warning(format!(
             "this backup leaves out {}, so veritar keeps {}; if the change is intended and lasting, run \
              `veritar series {} --accept {}`; if these are two jobs, nothing needs to be done",
             receipt.describe_omissions(wider),
@@ -45,7 +45,7 @@ pub fn join_job(
             escaped_path(directory),
             escaped_short(series.id.name.as_bytes())
         )),
-        None => receipt.inherit_sizes(&series.peers(receipt)),
+        _ => receipt.inherit_sizes(&series.peers(receipt)),
     }
 }
 

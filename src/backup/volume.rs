@@ -48,7 +48,7 @@ impl DockerVolume {
             ("volume-driver", Some(self.driver.as_str())),
             ("volume-type", self.option("type")),
             ("volume-device", self.option("device")),
-            ("volume-options", self.option("o").filter(|_| is_nfs)),
+            ("volume-options", if is_nfs { self.option("o") } else { None }),
         ];
         facts.into_iter().filter_map(|(name, value)| Some((name, escaped_short(value?.as_bytes())))).collect()
     }

@@ -118,8 +118,11 @@ fn changes(found: &[FoundMember]) -> impl Iterator<Item = (&FoundMember, MemberC
     let mut previous = None;
     found.iter().map(move |current| {
         let change = MemberChange::between(previous, current);
-        let before = previous.replace(current).filter(|_| change != MemberChange::First);
-        (current, change, before.map(|before| metadata_changes(&before.member, &current.member)).unwrap_or_default())
+        let metadata = match previous.replace(current) {
+            Some(before) if change != MemberChange::First => metadata_changes(&before.member, &current.member),
+            _ => Vec::new(),
+        };
+        (current, change, metadata)
     })
 }
 

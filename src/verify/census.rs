@@ -122,8 +122,11 @@ impl MemberCensus {
                 is_incomplete: false,
             })
         };
+        if self.current.is_counted {
+            return;
+        }
         let keys = keys();
-        let Some(tables) = result.tables.as_deref().or(keys.as_ref()).filter(|_| !self.current.is_counted) else {
+        let Some(tables) = result.tables.as_deref().or(keys.as_ref()) else {
             return;
         };
         self.current.is_counted = true;

@@ -118,7 +118,9 @@ impl ReadArchive {
         let (required_paths, missing) =
             verified.survey.as_ref().map(|survey| survey.check_required()).unwrap_or_default();
         let has_errors = ungraded.iter().any(|finding| finding.severity == Severity::Error);
-        ungraded.extend(missing.into_iter().filter(|_| facts.is_complete || !has_errors));
+        if facts.is_complete || !has_errors {
+            ungraded.extend(missing);
+        }
         if let Some(split) = &self.split {
             split.explain(&mut ungraded);
         }
@@ -157,7 +159,8 @@ impl ReadArchive {
 
         let layers = layers(read.layers, format);
         verified.counts.checked = verified.counts.checked.saturating_add(evaluation.probed_members);
-        let parts = self.split.iter().filter(|_| !layers.is_empty()).flat_map(|split| split.parts());
+        let split = if layers.is_empty() { None } else { self.split.as_ref() };
+        let parts = split.into_iter().flat_map(|split| split.parts());
         let (databases, other_databases) =
             format.map(|format| verified.databases.into_reported(&evaluation.rule_sets, format)).unwrap_or_default();
         let mut facts = Facts { losses, harmless, other_databases, ..structure };
@@ -182,7 +185,7 @@ impl ReadArchive {
             digests: read.digests,
             compared,
             content: verified.content,
-            totals: read.summary.filter(|_| !read.is_directory).map(|summary| summary.counts),
+            totals: if read.is_directory { None } else { read.summary.map(|summary| summary.counts) },
             layers,
             inventory: verified.inventory,
             secrets: verified.secrets,
@@ -231,10 +234,9 @@ impl ReadArchive {
         findings.append(&mut self.read_outcome.findings);
         // A member that represents omitted ones must keep its severity.
         if !rules.has_omitted_members && rules.rule_sets.iter().all(|set| !is_built_in_product(&set.id)) {
-            rules
-                .content_findings
-                .iter_mut()
-                .for_each(|finding| verified.purposes.excuse(finding, rules.newest_member));
+            for finding in &mut rules.content_findings {
+                verified.purposes.excuse(finding, rules.newest_member);
+            }
         }
         if self.is_for_extraction {
             findings.extend(relevant_rule_findings(rules, origin));

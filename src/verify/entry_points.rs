@@ -152,9 +152,10 @@ pub(crate) fn read_inside(
 /// Gives `read` its verdict. If the file has PAR2 files, further findings say whether it differs from them, and whether
 /// they can repair it.
 fn conclude_with_advice(mut read: ReadArchive, options: &VerifyOptions) -> Verification {
-    let location = read.location.take().filter(|_| read.split.is_none());
-    let files =
-        read.split.as_ref().map_or_else(|| Vec::from_iter(location.clone()), |split| split.paths_with_own_checksums());
+    let (files, location) = match (&read.split, read.location.take()) {
+        (Some(split), _) => (split.paths_with_own_checksums(), None),
+        (None, location) => (Vec::from_iter(location.clone()), location),
+    };
     let records = std::mem::take(&mut read.records);
     let directories = Arc::clone(&read.directories);
 

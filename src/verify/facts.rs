@@ -171,14 +171,15 @@ impl FactCollector {
         let snapshot_archive = SnapshotArchive::of(non_directories, members.directories, listed, has_access_times)
             .map(|archive| SnapshotArchive { oldest_file: self.census.oldest_file, ..archive });
         let paths = self.census.paths.take();
-        let (mut census, volatile_bytes) = std::mem::take(&mut self.census).finish().filter(|_| is_complete).unzip();
+        let (census, profile) = (std::mem::take(&mut self.census), self.profile.take());
+        let (mut census, volatile_bytes) = if is_complete { census.finish().unzip() } else { (None, None) };
         let has_encrypted_names = self.has_encrypted_content || packaging.is_encrypted();
         if let Some(census) = &mut census {
             census.is_confidential = has_encrypted_names;
         }
         Facts {
             census: census.map(Box::new),
-            profile: self.profile.take().filter(|_| is_complete).map(|taker| Box::new(taker.finish())),
+            profile: if is_complete { profile.map(|taker| Box::new(taker.finish())) } else { None },
             paths,
             volatile_bytes,
             packaging: Some(packaging),

@@ -207,7 +207,7 @@ fn percent_decoded(name: &[u8]) -> Vec<u8> {
     let mut decoded = Vec::with_capacity(name.len());
     let mut rest = name;
     while let Some((&byte, after)) = rest.split_first() {
-        let escaped: Option<[u8; 1]> = after.get(..2).filter(|_| byte == b'%').and_then(from_hex);
+        let escaped: Option<[u8; 1]> = if byte == b'%' { after.get(..2).and_then(from_hex) } else { None };
         decoded.push(escaped.map_or(byte, |[byte]| byte));
         rest = if escaped.is_some() { &after[2..] } else { after };
     }

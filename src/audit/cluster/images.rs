@@ -240,7 +240,10 @@ impl BackupOrder {
         // A receipt says when the archiving began. Any other time may be that of its end, which can be hours later.
         let margin = if images.receipt.is_some() { MAX_CLOCK_DIFFERENCE } else { options.max_distance };
         // Older metadata lists only images that were pushed before the archiving began.
-        let complete_until = taken.filter(|_| is_metadata_newer).and_then(|taken| taken.checked_sub(margin).ok());
+        let complete_until = match taken {
+            Some(taken) if is_metadata_newer => taken.checked_sub(margin).ok(),
+            _ => None,
+        };
         Self { is_metadata_newer, complete_until }
     }
 

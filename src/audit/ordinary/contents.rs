@@ -62,7 +62,10 @@ pub(super) fn comparable<'b>(backups: &'b [Backup], records: &[ArchiveRecord]) -
 }
 
 pub(crate) fn over_time(backups: &[&Backup], losses: &[Loss], censuses: Censuses<'_>) -> Option<SeriesContents> {
-    let latest = backups.iter().skip(backups.len().saturating_sub(MAX_BACKUPS)).filter(|_| backups.len() > 1);
+    if backups.len() < 2 {
+        return None;
+    }
+    let latest = backups.iter().skip(backups.len().saturating_sub(MAX_BACKUPS));
     let (archives, censuses): (Vec<String>, Vec<Census>) =
         latest.filter_map(|backup| Some((backup.path.clone(), censuses(backup.record?)?))).unzip();
 

@@ -65,8 +65,11 @@ fn skip_superseded(backups: &mut [Backup], records: &[Option<&ArchiveRecord>], p
     }
     // Older files prove nothing, because a nightly `chown` puts them into every increment.
     let changes_in = |link: usize| {
+        if !backups[link].is_incremental {
+            return None;
+        }
         let previous = backups[..link].iter().rfind(|backup| !backup.is_copy)?.start()?;
-        Some(sample(records[link]).filter(|_| backups[link].is_incremental)?.newer_than(previous.as_second()))
+        Some(sample(records[link])?.newer_than(previous.as_second()))
     };
     let repeats = |changes: &Sample| {
         let overlap = changes.overlap_with(own);

@@ -60,7 +60,7 @@ pub(super) fn add_essential(losses: &mut Vec<Loss>, backups: &[&Backup], details
             bytes: file.version.map_or(0, |version| version.bytes),
             backups: to_u64(streak),
             last: Sighting { archive: last.path.clone(), time: last.start().unwrap_or_default(), sequence: 0 },
-            earlier_copy: last_existing.filter(|_| last.is_deleted).map(|backup| backup.path.clone()),
+            earlier_copy: if last.is_deleted { last_existing.map(|backup| backup.path.clone()) } else { None },
             since: next.start(),
             is_reported: true,
             ..Loss::default()

@@ -460,8 +460,10 @@ impl Results {
 
     /// Identifies the part of an archive that this run verifies. Other parts of the same path have other histories.
     fn view(&self, report: &ArchiveRecord) -> String {
-        let excluded = self.exclude.iter().filter(|_| report.packaging().is_directory()).map(String::as_bytes);
-        let parts: Vec<&[u8]> = self.inside.iter().map(Vec::as_slice).chain(excluded).collect();
+        let mut parts: Vec<&[u8]> = self.inside.iter().map(Vec::as_slice).collect();
+        if report.packaging().is_directory() {
+            parts.extend(self.exclude.iter().map(String::as_bytes));
+        }
         if parts.is_empty() { String::new() } else { blake3::hash(&parts.join(&0)).to_string() }
     }
 

@@ -31,11 +31,14 @@ impl PathHistory {
             let directory = std::path::absolute(directory)?;
             origins.extend(self.origin(&directory, current, &names)?.map(|origin| (origin, directory)));
         }
+        if origins.is_empty() {
+            return Ok(false);
+        }
         let times: BTreeMap<_, _> =
             current.iter().map(|(archive, now)| (archive.absolute_name(), now.modified)).collect();
 
         let mut has_copied = false;
-        for name in names.iter().filter(|_| !origins.is_empty()) {
+        for name in &names {
             let Some(sighting) = self.sighting(name)? else { continue };
             let new_path = |(origin, now): &(Origin, PathBuf)| {
                 let (Origin::Moved(earlier) | Origin::Copied(earlier)) = origin;

@@ -302,8 +302,11 @@ fn run_into(command: &Command, path: &Path, context: &BackupContext) -> Result<(
 
 /// The members of a directory have no prefix, and a file keeps its name.
 fn root_of(path: &Path) -> [(PathBuf, Vec<u8>); 1] {
-    let name = path.file_name().filter(|_| path.is_file()).unwrap_or_default();
-    [(absolute(path), name.as_encoded_bytes().to_vec())]
+    let name = match path.file_name() {
+        Some(name) if path.is_file() => name.as_encoded_bytes().to_vec(),
+        _ => Vec::new(),
+    };
+    [(absolute(path), name)]
 }
 
 #[cfg(test)]

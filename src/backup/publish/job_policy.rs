@@ -41,7 +41,7 @@ pub(super) fn keep_by_job(
             continue;
         }
         reasons.push(vec![KeepReason::OtherJob]);
-        let job = archive.job.as_ref().filter(|_| !is_own).map(|job| job.id.as_str());
+        let job = if is_own { None } else { archive.job.as_ref().map(|job| job.id.as_str()) };
         positions_by_job.entry(job).or_default().push(position);
     }
 

@@ -243,7 +243,11 @@ pub fn run_restart_helper(print: impl Fn(&str) + Send + Sync + 'static) -> Resul
 
     // Messages are printed on another thread, because a blocked standard error must not keep the engine down.
     let (undelivered, lines) = channel::<String>();
-    std::thread::spawn(move || lines.iter().for_each(|line| print(&line)));
+    std::thread::spawn(move || {
+        for line in lines {
+            print(&line);
+        }
+    });
     let context = BackupContext::new(
         Arc::default(),
         jiff::ZonedDateTime::now(),

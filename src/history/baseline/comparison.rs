@@ -89,7 +89,9 @@ impl Baseline {
     /// Adds the baseline of another series. Data is easily left behind when a job moves, so the next backup must have
     /// even those items that are too recent to be expected otherwise.
     pub fn join(&mut self, mut other: Self) {
-        self.items.values_mut().chain(other.items.values_mut()).for_each(Tracked::establish);
+        for tracked in self.items.values_mut().chain(other.items.values_mut()) {
+            tracked.establish();
+        }
         self.read_archives.append(&mut other.read_archives);
         self.since = self.since.min(other.since);
         self.ancestry.merge(&std::mem::take(&mut other.ancestry));
@@ -176,7 +178,9 @@ impl Baseline {
     /// Keeps only the losses, to save memory. No census can be added afterwards.
     pub fn forget_items(&mut self) {
         self.items.clear();
-        self.joined.iter_mut().for_each(Self::forget_items);
+        for joined in &mut self.joined {
+            joined.forget_items();
+        }
     }
 
     /// Removes the `accepted` items from the list of losses, as the next backup will.

@@ -76,7 +76,8 @@ impl Place {
         // New mail moves on as soon as it is read.
         let is_new_mail = parent.role == Some(Role::UserData) && component == "new";
         let own_role = roles::of_directory(&name).filter(|role| *role != Role::Managed || !parent.is_volatile());
-        let role = own_role.or(parent.role.filter(|_| !is_staged || component.starts_with("systemd-")));
+        let inherits_role = !is_staged || component.starts_with("systemd-");
+        let role = if inherits_role { own_role.or(parent.role) } else { own_role };
         let is_in_volatile = parent.is_volatile() && role == Some(Role::Volatile);
         let is_item = !parent.is_in_managed && !is_in_volatile && name != "*" && !is_new_mail;
 

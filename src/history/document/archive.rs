@@ -468,7 +468,7 @@ pub fn is_origin(series: &str, facts: &BTreeMap<String, String>, name: &str) -> 
 impl Finding {
     /// Returns the code of a warning. Returns `None` for other findings, and for codes that this version does not know.
     pub fn warning_code(&self) -> Option<&'static Code> {
-        code::find(&self.code).filter(|_| self.severity == Severity::Warning)
+        if self.severity == Severity::Warning { code::find(&self.code) } else { None }
     }
 
     /// Returns the path of the member that the finding is about, in the form of [`Database::member`].

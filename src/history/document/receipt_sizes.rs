@@ -15,7 +15,9 @@ impl Receipt {
             if !earlier.earlier_content_bytes.is_empty() {
                 sizes.clone_from(&earlier.earlier_content_bytes);
             }
-            sizes.extend(earlier.content_size().filter(|_| !earlier.is_incremental()));
+            if !earlier.is_incremental() {
+                sizes.extend(earlier.content_size());
+            }
         }
         sizes.drain(..sizes.len().saturating_sub(MAX_COMPARED));
         self.earlier_content_bytes = sizes;

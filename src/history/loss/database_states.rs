@@ -93,7 +93,7 @@ impl DatabaseStates {
             return Some(member);
         }
         let has_no_data = self.live_files.0.is_empty() && self.dumps.0.is_empty();
-        earlier.live_files.first_absent_from(&self.live_files).filter(|_| has_no_data)
+        if has_no_data { earlier.live_files.first_absent_from(&self.live_files) } else { None }
     }
 
     fn count_with_data(&self, path: &UndatedPath) -> usize {

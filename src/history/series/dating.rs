@@ -61,9 +61,12 @@ fn best_trial<'s>(samples: &'s [Sample<'s>]) -> Option<Trial<'s>> {
     });
     // In `202612210315`, the date cannot be read without the time.
     let shortest_valid = |reading: Reading| {
-        let clocks = CLOCKS.into_iter().rev().filter(|_| reading.has_day() && reading.date.len() == 3);
-        let mut extended = clocks.map(|clock_after| Reading { clock_after, ..reading });
-        Trial::of(reading, samples).or_else(|| extended.find_map(|reading| Trial::of(reading, samples)))
+        let trial = Trial::of(reading, samples);
+        let is_whole_date = reading.has_day() && reading.date.len() == 3;
+        if trial.is_some() || !is_whole_date {
+            return trial;
+        }
+        CLOCKS.into_iter().rev().find_map(|clock_after| Trial::of(Reading { clock_after, ..reading }, samples))
     };
     readings.filter_map(shortest_valid).filter(Trial::is_credible).min_by_key(|trial| Reverse(trial.merit()))
 }
@@ -154,10 +157,13 @@ impl<'s> Trial<'s> {
 
     /// Whether the dates are regular, alone or with a time after them.
     fn is_regular(&self) -> bool {
-        let clocks = CLOCKS.into_iter().filter(|_| self.has_year() && self.reading.has_day());
-        let mut with_clock =
-            clocks.filter_map(|clock_after| Self::of(Reading { clock_after, ..self.reading }, self.samples));
-        self.rhythm.is_regular() || with_clock.any(|trial| trial.rhythm.is_around_the_clock())
+        if self.rhythm.is_regular() {
+            return true;
+        }
+        let mut with_clock = CLOCKS
+            .into_iter()
+            .filter_map(|clock_after| Self::of(Reading { clock_after, ..self.reading }, self.samples));
+        self.has_year() && self.reading.has_day() && with_clock.any(|trial| trial.rhythm.is_around_the_clock())
     }
 
     /// Returns how long before the newest file the newest name is dated.
@@ -231,7 +237,8 @@ impl<'s> Trial<'s> {
             return self;
         }
         let after = CLOCKS.map(|clock_after| Reading { clock_after, ..date });
-        let before = CLOCKS.into_iter().filter(|_| !date.has(Unit::Hour)).flat_map(|clock_before| {
+        let clocks_before = if date.has(Unit::Hour) { &[] } else { CLOCKS.as_slice() };
+        let before = clocks_before.iter().flat_map(|&clock_before| {
             (0..date.first_field).rev().take(2 * clock_before.len()).map(move |first_field| Reading {
                 first_field,
                 clock_before,

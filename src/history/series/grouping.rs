@@ -78,7 +78,7 @@ impl Grouping {
             for source in sources {
                 // A backup without a receipt joins those that are named like it, unless they disagree.
                 let receipts: BTreeSet<&str> = source.iter().filter_map(in_receipt).collect();
-                let common_name = receipts.first().copied().filter(|_| receipts.len() == 1).or(name);
+                let common_name = if receipts.len() == 1 { receipts.first().copied() } else { name };
                 let mut unnamed = Vec::new();
                 for candidate in source {
                     match in_receipt(&candidate).or(common_name) {

@@ -45,9 +45,10 @@ impl<'a> From<&'a ArchiveRecord> for BackupFile<'a> {
             receipt: record.receipt.as_ref(),
             made: record.made,
             // A damaged archive may have lost its newest member. A directory has no other time.
-            newest_member: record
-                .newest_member
-                .filter(|_| record.verdict != Overall::Fail || record.modified.is_none()),
+            newest_member: match (record.verdict, record.modified) {
+                (Overall::Fail, Some(_)) => None,
+                _ => record.newest_member,
+            },
         }
     }
 }

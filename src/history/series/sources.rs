@@ -321,7 +321,8 @@ impl<'c> Column<'c> {
         // `web1` on every Monday and `web2` on every Tuesday are two sources.
         let has_whole_cycles = self.by_value.len() >= WORKING_DAYS && !self.fields().any(Field::is_attached);
         let may_be_days = has_whole_cycles || self.by_value.values().all(|times| times.span() <= DAY);
-        let units = || DAYS.iter().filter(|_| may_be_days).chain(&OTHER_UNITS);
+        let days = if may_be_days { DAYS.as_slice() } else { &[] };
+        let units = || days.iter().chain(&OTHER_UNITS);
         let matches = |shift: i64, unit: &str| {
             self.files.iter().all(|file| {
                 let Some(field) = file.field(self.slot) else { return true };

@@ -427,7 +427,7 @@ impl DumpContents {
         } else if !self.has_statement && !self.expects_marker {
             Some(Cutoff::BeforeFirstStatement)
         } else if tail.ends_with(b";") || last_line.starts_with(b"--") {
-            by_syntax.filter(|_| self.ended_at.is_none())
+            if self.ended_at.is_none() { by_syntax } else { None }
         } else {
             Some(Cutoff::InStatement)
         }

@@ -262,7 +262,7 @@ impl StatementValues {
         // The first bracket can still turn out to be the list of columns.
         let is_after_row =
             self.rows == RowsState::Reading && self.row_count > 1 && self.depth == 0 && self.after_row.is_empty();
-        self.expected.filter(|_| is_after_row && self.flaw.is_none())
+        if is_after_row && self.flaw.is_none() { self.expected } else { None }
     }
 
     /// Counts rows that the caller has checked with [`Self::expected_in_next_row`].

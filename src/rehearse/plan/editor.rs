@@ -71,8 +71,14 @@ impl<'a> Editor<'a> {
         if let Edit::RepeatAtEnd { before_repeat, after, .. } = edit
             && is_short
         {
-            self.repeated.extend(before_repeat.iter().filter(|_| is_first).chain(piece));
-            self.repeated.extend(after.iter().chain(b"\n").filter(|_| is_last));
+            if is_first {
+                self.repeated.extend_from_slice(before_repeat);
+            }
+            self.repeated.extend_from_slice(piece);
+            if is_last {
+                self.repeated.extend_from_slice(after);
+                self.repeated.push(b'\n');
+            }
         }
         match edit {
             Edit::Replace(text) => {

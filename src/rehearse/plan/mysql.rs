@@ -94,7 +94,7 @@ impl<'o> MysqlPlan<'o> {
 
     /// Returns the new database, if the restore is a copy.
     pub(super) fn copy(&self) -> Option<&[u8]> {
-        self.initial_database.as_deref().filter(|_| self.naming != Naming::Original)
+        if self.naming == Naming::Original { None } else { self.initial_database.as_deref() }
     }
 
     /// Returns the settings that the dump needs, and that a server may lack by default.
@@ -129,8 +129,10 @@ impl<'o> MysqlPlan<'o> {
 
     /// Returns the databases that the definitions in a copy name, apart from the restored ones and the server's own.
     pub(crate) fn outside_databases(&self) -> Vec<&[u8]> {
-        let names = self.outline.qualifiers.union(&self.outline.parent_databases);
-        self.only_outside(names.filter(|_| self.naming != Naming::Original))
+        if self.naming == Naming::Original {
+            return Vec::new();
+        }
+        self.only_outside(self.outline.qualifiers.union(&self.outline.parent_databases))
     }
 
     /// Returns the other databases that views read.
@@ -203,8 +205,10 @@ impl<'o> MysqlPlan<'o> {
         let sql = &mut script.preamble;
         // Only `mysqldump --databases` states the character set of a database. Its tables are the best evidence, but a
         // guess that is too narrow would make routines reject their arguments.
-        let charset =
-            self.outline.charset.as_deref().filter(|_| !self.outline.has_routines).unwrap_or("utf8mb4").as_bytes();
+        let charset = match &self.outline.charset {
+            Some(charset) if !self.outline.has_routines => charset.as_bytes(),
+            _ => b"utf8mb4",
+        };
         for name in self.outline.expected_databases.iter().chain(&self.initial_database) {
             sql.extend(filled("CREATE DATABASE IF NOT EXISTS {} CHARACTER SET {};\n", &[&backquoted(name), charset]));
         }

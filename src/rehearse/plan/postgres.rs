@@ -180,10 +180,13 @@ impl<'o> PostgresPlan<'o> {
     }
 
     fn add_tablespaces(&self, sql: &mut Vec<u8>, purpose: Purpose) {
-        for (name, tablespace) in self.outline.created_tablespaces.iter().filter(|_| purpose == Purpose::Restore) {
-            let (owner, location) = (self.owner_clause(tablespace.owner.as_deref()), quoted_text(&tablespace.location));
-            let create = filled("CREATE TABLESPACE {}{} LOCATION {}", &[&quoted_name(name), &owner, &location]);
-            sql.extend(filled(CREATE_TABLESPACE, &[&quoted_text(&create), &location, &quoted_text(name)]));
+        if purpose == Purpose::Restore {
+            for (name, tablespace) in &self.outline.created_tablespaces {
+                let (owner, location) =
+                    (self.owner_clause(tablespace.owner.as_deref()), quoted_text(&tablespace.location));
+                let create = filled("CREATE TABLESPACE {}{} LOCATION {}", &[&quoted_name(name), &owner, &location]);
+                sql.extend(filled(CREATE_TABLESPACE, &[&quoted_text(&create), &location, &quoted_text(name)]));
+            }
         }
         for name in without_built_in(&self.outline.used_tablespaces) {
             sql.extend(filled("SELECT pg_temp.check_tablespace({});\n", &[&quoted_text(name)]));

@@ -164,7 +164,7 @@ impl Lister {
             self.finding(&finding);
         }
         if let Some(line) = self.held_line.take() {
-            self.write(line, member.digests.filter(|_| shows_digests));
+            self.write(line, if shows_digests { member.digests } else { None });
         }
         ControlFlow::Continue(())
     }

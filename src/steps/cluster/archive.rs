@@ -55,7 +55,10 @@ pub(super) fn pipe(archive: &ArchiveRecord, consumer: &str) -> String {
     let packaging = archive.packaging();
     let layers = packaging.layers.iter().zip(&archive.layers);
     let standard: Option<Vec<&str>> = layers.map(|(layer, described)| decoder(*layer, described)).collect();
-    let decoders = standard.filter(|_| !has_known_secrets).unwrap_or_else(|| vec![&veritar_cat]);
+    let decoders = match standard {
+        Some(decoders) if !has_known_secrets => decoders,
+        _ => vec![veritar_cat.as_str()],
+    };
     if archive.parts.len() > 1 {
         let parts: Vec<String> = download::local_parts(archive).iter().map(|part| shell_quoted(part)).collect();
         let join = format!("cat {}", parts.join(" "));

@@ -154,7 +154,7 @@ fn storage_options(dtr: &ArchiveRecord, set: ClusterRestore<'_>, storage: &Stora
 impl ClusterRestore<'_> {
     /// Returns the environment variables that answer the questions of the steps.
     pub fn asked_variables(self) -> Vec<&'static str> {
-        QUESTIONS.iter().filter(|_| self.installs_dtr()).map(|(name, _)| *name).collect()
+        if self.installs_dtr() { QUESTIONS.iter().map(|(name, _)| *name).collect() } else { Vec::new() }
     }
 
     /// Whether some steps must run on DTR's own node, because they prepare its storage.

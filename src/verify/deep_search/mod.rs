@@ -20,7 +20,7 @@ use veritar_core::{
 use veritar_io::{Chunk, zeros};
 
 use crate::compare::members::ComparedMember;
-use crate::digest::{DigestHasher, HashAlgorithms, LegacyAlgorithms, LegacyMemberHasher};
+use crate::digest::{DigestHasher, Digests, HashAlgorithms, LegacyAlgorithms, LegacyMemberHasher};
 use crate::options::ReadOptions;
 use document::PartSearch;
 use inner::InnerSearch;
@@ -202,10 +202,10 @@ impl DeepSearch {
     fn add_other(&mut self, mut member: ComparedMember<'static>) {
         let mut line = None;
         if self.shared.query.needs_content() {
-            let position = self
-                .positions
-                .get(&self.full_path(&normalized(&member.target)))
-                .filter(|_| member.kind == EntryKind::Hardlink);
+            if member.kind != EntryKind::Hardlink {
+                return;
+            }
+            let position = self.positions.get(&self.full_path(&normalized(&member.target)));
             let Some(target) = position.and_then(|position| self.results.hits.get(*position)) else { return };
             (line, member) = (target.line.clone(), ComparedMember { path: member.path, ..target.member.clone() });
         }
@@ -278,7 +278,10 @@ impl DeepSearch {
         };
         let digests =
             hasher.map(|hasher| hasher.finish()).or_else(|| (to_u64(self.held.len()) == bytes).then(hash_held));
-        let digests = digests.filter(|_| is_complete).unwrap_or_default();
+        let digests = match digests {
+            Some(digests) if is_complete => digests,
+            _ => Digests::default(),
+        };
         let legacy = legacy
             .map(|mut legacy| {
                 legacy.end(is_complete);
@@ -326,7 +329,7 @@ impl Sink for DeepSearch {
 
         let query = &self.shared.query;
         let is_hashed = does_name_match && (query.digest.is_some() || query.content.is_none());
-        let algorithm = query.digest.as_ref().filter(|_| is_hashed).map(|digest| digest.algorithm);
+        let algorithm = if is_hashed { query.digest.as_ref().map(|digest| digest.algorithm) } else { None };
         let algorithms = LegacyAlgorithms { md5: algorithm == Some("md5"), sha1: algorithm == Some("sha1") };
         let mut legacy = algorithms.any().then(|| LegacyMemberHasher::new(algorithms));
         if let Some(legacy) = &mut legacy {

@@ -299,8 +299,9 @@ impl<T: Send + 'static> MemberHasher<T> {
     fn flush(&mut self) {
         let Some(batch) = self.take_batch() else { return };
         let is_kept = self.keeps_large_batches && batch.bytes >= self.batch_size.bytes;
-        let Some(workers) = self.workers.as_ref().filter(|_| !is_kept) else {
-            return self.results.put(batch.hash(self.hashes));
+        let workers = match &self.workers {
+            Some(workers) if !is_kept => workers,
+            _ => return self.results.put(batch.hash(self.hashes)),
         };
         let charged_bytes = batch.bytes.min(self.batch_size.charged_bytes);
         workers.budget().spend(charged_bytes);

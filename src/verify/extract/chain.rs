@@ -76,11 +76,9 @@ impl Chain {
         self.record.clear();
         if entry.kind == EntryKind::Directory {
             let stored = normalized(entry.path);
-            self.renames
-                .last_mut()
-                .into_iter()
-                .flatten()
-                .for_each(|rename| rename.has_source |= rename.from == *stored);
+            for rename in self.renames.last_mut().into_iter().flatten() {
+                rename.has_source |= rename.from == *stored;
+            }
         } else {
             self.end_directories();
         }

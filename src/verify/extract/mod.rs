@@ -393,7 +393,7 @@ impl<'a> ExtractionJob<'a> {
             unreachable!("the outermost archive always has an outcome")
         };
         let is_target_unfit = tree.as_ref().is_some_and(|tree| tree.is_abandoned && is_innermost_trusted);
-        if let Some(abandoned) = tree.take_if(|_| is_target_unfit) {
+        if is_target_unfit && let Some(abandoned) = tree.take() {
             // The archive was not read to its end, so nothing can be said about it.
             outcome.findings = findings::refusals(&abandoned.unpacker.finish()?, self.policy);
         }
@@ -405,7 +405,9 @@ impl<'a> ExtractionJob<'a> {
         outcome.judge(&options);
 
         let is_acceptable = outcome.verdict == Verdict::Pass || self.policy == Policy::Salvage;
-        let tree = tree.filter(|_| is_innermost_trusted && is_acceptable);
+        if !is_innermost_trusted || !is_acceptable {
+            tree = None;
+        }
         if tree.is_none() && outcome.verdict == Verdict::Pass {
             outcome.verdict = Verdict::Inconclusive;
         }

@@ -353,8 +353,8 @@ impl FoundArchives {
 fn without_later_parts(paths: &[ArchivePath]) -> impl Iterator<Item = &ArchivePath> {
     let mut later_parts = BTreeSet::new();
     // A single path is always kept, so it need not be examined.
-    for path in paths.iter().filter(|_| paths.len() > 1) {
-        if !later_parts.contains(&path.name()) {
+    for path in paths {
+        if paths.len() > 1 && !later_parts.contains(&path.name()) {
             later_parts.extend(SplitArchive::find(path).iter().flat_map(later_part_names));
         }
     }

@@ -103,7 +103,11 @@ impl SplitArchive {
             let names = std::iter::successors(counter.previous(), PartName::previous).take(MAX_PARTS);
             let mut earlier = names.map_while(|name| Part::next_to(path, &name)).peekable();
             let without_counter = || Part::at(&path.with_file_name(&counter.joined_name())?);
-            let previous = earlier.peek().cloned().or_else(|| without_counter().filter(|_| counter.value() <= 2))?;
+            let previous = match earlier.peek() {
+                Some(part) => part.clone(),
+                None if counter.value() <= 2 => without_counter()?,
+                None => return None,
+            };
             let parts = vec![Part::at(path)?];
             let head = Head::of(&parts)?;
             // Numbered files are mostly complete archives, which must be ruled out cheaply.

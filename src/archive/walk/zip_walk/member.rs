@@ -67,7 +67,8 @@ impl ZipWalk<'_> {
         let is_contradicted = central.zip(header.sums).is_some_and(|(central, sums)| central.sums != sums);
         let central = if is_contradicted { None } else { central };
         // A damaged directory must not spoil a member whose own descriptor confirms it.
-        let announced = header.sums.or(central.filter(|_| !self.options.salvage).map(|central| central.sums));
+        let listed = if self.options.salvage { None } else { central.map(|central| central.sums) };
+        let announced = header.sums.or(listed);
         let announced = announced.filter(|sums| !(is_in_memory && may_be_wrapped(&header, *sums, rest)));
         let metadata = Metadata::new(&header.common, central);
         self.sink.other_times(metadata.other_times);

@@ -446,7 +446,10 @@ impl<'a> Checks<'a> {
     }
 
     fn report_links(&mut self, newest: &Backup, record: &ArchiveRecord) {
-        for link in record.profile().iter().filter(|_| !newest.is_incremental).flat_map(|own| &own.bare_links) {
+        if newest.is_incremental {
+            return;
+        }
+        for link in record.profile().iter().flat_map(|own| &own.bare_links) {
             let (link, target) = (escaped_short(link.path.as_bytes()), escaped_short(link.target.as_bytes()));
             let message = format!("{} has hardly any files, and {link} is only a link to {target}", newest.name());
             self.add(finding(&code::AUDIT_ONLY_LINKS, message));

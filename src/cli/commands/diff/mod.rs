@@ -401,7 +401,10 @@ impl SideReader<'_> {
     /// Returns the stored members of a side, if they have all digests that the comparison needs.
     fn stored_list(&mut self, side: &Side) -> Result<Option<StoredList>, CliError> {
         let is_archive = matches!(side.content, SideContent::Archive(_));
-        let Some(entry) = side.entry.as_ref().filter(|_| is_archive && !self.options.hashes.blake3) else {
+        if !is_archive || self.options.hashes.blake3 {
+            return Ok(None);
+        }
+        let Some(entry) = &side.entry else {
             return Ok(None);
         };
         let Some((list, time)) = entry.members(&mut self.secrets)? else { return Ok(None) };
@@ -436,11 +439,15 @@ impl SideReader<'_> {
         let options = ReadOptions { progress: Arc::<Progress>::default(), ..self.options.clone() };
         let _bar = Bar::start(self.args.reading.effort.shows_progress(), &name, &BatchProgress::of(&options.progress));
         let inside = options::inside(&self.args.reading);
-        let add_unchanged =
-            |path: &[u8]| self.unchanged_to.iter().for_each(|comparison| comparison.borrow_mut().add_unchanged(path));
+        let add_unchanged = |path: &[u8]| {
+            if let Some(comparison) = &self.unchanged_to {
+                comparison.borrow_mut().add_unchanged(path);
+            }
+        };
         let reading = if let Some(list) = stored_list {
             let mut add = |member: &StoredMember<'_>| match select(&member.entry) {
-                Some(value) => receive(value, member.digests.filter(|_| options.hashes.any())),
+                Some(value) if options.hashes.any() => receive(value, member.digests),
+                Some(value) => receive(value, None),
                 None => ControlFlow::Continue(()),
             };
             list.replay_with_unchanged(None, &mut add, &add_unchanged)?.try_map(|_| Ok::<_, CliError>(()))?.into()

@@ -72,7 +72,9 @@ fn write_extracted(
             text.row("checked", checks.join(", "));
         }
         let mut gaps = extraction.verifications().map(|verified| missing_checksums(&verified));
-        if let Some(Some(gap)) = gaps.next().filter(|_| gaps.all(|gap| gap.is_some())) {
+        if let Some(Some(gap)) = gaps.next()
+            && gaps.all(|gap| gap.is_some())
+        {
             text.row("unchecked", gap);
         }
     }

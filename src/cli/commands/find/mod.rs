@@ -252,8 +252,10 @@ pub(crate) fn run(args: &mut FindArgs) -> Result<Exit, CliError> {
     if was_slow && args.stored.results.is_none() && !args.reading.effort.quiet {
         output::print_note("with `--results DIRECTORY`, veritar remembers the members, and the next search is quick");
     }
-    for gap in not_searched.iter().filter(|_| !args.reading.effort.quiet || exit != Exit::Pass) {
-        output::print_note(&format!("not searched: {}", escaped_message(gap)));
+    if !args.reading.effort.quiet || exit != Exit::Pass {
+        for gap in &not_searched {
+            output::print_note(&format!("not searched: {}", escaped_message(gap)));
+        }
     }
     if found.is_empty()
         && args.digest.is_some()

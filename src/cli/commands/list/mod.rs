@@ -262,8 +262,8 @@ fn list_members(
     let last_line = (format == ListingFormat::Jsonl && !args.anomalies).then(last_line::LastLine::default);
     // There is no reader if the members come from a stored list.
     let new_lister = |reader: Option<&ArchiveReader>| {
-        let new_hasher = |_| MemberHasher::new(hashes, WorkerPool::new(hashing_threads));
-        let mut hasher = reader.filter(|_| hashes.any()).map(new_hasher);
+        let must_hash = reader.is_some() && hashes.any();
+        let mut hasher = must_hash.then(|| MemberHasher::new(hashes, WorkerPool::new(hashing_threads)));
         if let Some(hasher) = hasher.as_mut()
             && reader.is_some_and(ArchiveReader::has_mapped_members)
         {
@@ -401,7 +401,9 @@ fn write_general_findings(
     inspect::warn_if_untrusted(&outcome);
     let mut listed = listed.unwrap_or_default();
     if format == ListingFormat::Text {
-        listed.extraction.iter_mut().for_each(add_member_name);
+        for finding in &mut listed.extraction {
+            add_member_name(finding);
+        }
     }
     // Findings about single members have already been written below their lines.
     let general = outcome.all_findings().filter(|finding| finding.location.entry.is_none());

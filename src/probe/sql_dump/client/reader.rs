@@ -236,7 +236,10 @@ impl Builder {
         }
         if kind.is_any("user role") {
             self.outline.may_change_anything = true;
-            return self.created_accounts.extend(account(tokens).filter(|_| verb.is("create")));
+            if verb.is("create") {
+                self.created_accounts.extend(account(tokens));
+            }
+            return;
         }
 
         self.runs_definitions |= kind.is("event");
@@ -293,7 +296,8 @@ impl Builder {
         let is_versioned =
             definition.array_windows().any(|[system, next]| system.is("system") && next.is("versioning"));
         if let Some([Token::Symbol(b'='), Token::Quoted(name), ..] | [Token::Quoted(name), ..]) =
-            after_first(definition, "tablespace").filter(|_| !is_view)
+            after_first(definition, "tablespace")
+            && !is_view
         {
             self.outline.tablespaces.insert(name.clone());
         }

@@ -142,9 +142,11 @@ impl OutlineBuilder {
     /// Adds a statement if it loads rows into a foreign table, and returns whether it does.
     fn add_foreign_rows(&mut self, tokens: &[Token], position: &Range<u64>) -> bool {
         let Some(database) = self.outline.databases.get(&self.database) else { return false };
+        if database.foreign_tables.is_empty() {
+            return false;
+        }
         let target = after(tokens, "insert into").or_else(|| after(tokens, "copy"));
-        let target = target.filter(|_| !database.foreign_tables.is_empty()).and_then(|rest| self.table_name(rest));
-        let Some((mut name, _)) = target else { return false };
+        let Some((mut name, _)) = target.and_then(|rest| self.table_name(rest)) else { return false };
         // With `--load-via-partition-root`, only the comment says to which partition the rows belong.
         if database.tables.get(&name).is_some_and(|table| table.is_partitioned) {
             name = self.announced_table.clone().unwrap_or(name);
