@@ -249,6 +249,18 @@ fn bbolt_of_another_program_passes() {
     shell.write("portainer.db", &veritar_testkit::bbolt::sample());
     assert!(shell.ok("veritar verify portainer.db").contains("passes bbolt"));
     assert!(shell.fails("cp portainer.db etcd.db; veritar verify etcd.db", 1, &[]).contains("bbolt#named-like-etcd"));
+    let report = shell.ok("tar -cf data.tar portainer.db; veritar verify data.tar --allow-unknown");
+    assert!(report.contains("bbolt database") && !report.contains("etcd"), "{report}");
+}
+
+#[test]
+fn a_backup_with_its_products_own_encryption_is_not_called_unencrypted() {
+    let shell = Shell::new("echo secret > passphrase");
+    for is_protected in [false, true] {
+        shell.write("backup.tar", &pack(&containers::home_assistant(is_protected)));
+        let (_, report, _) = shell.run("veritar verify backup.tar --passphrase-file passphrase");
+        assert_eq!(report.contains("is not encrypted"), !is_protected, "{report}");
+    }
 }
 
 #[test]

@@ -5,6 +5,7 @@ mod client;
 mod credentials;
 mod proxy;
 mod servers;
+mod tls;
 
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
