@@ -48,7 +48,7 @@ impl Series {
             text += &format!(", and those of {} after {}", loss.subject(), loss.last.time.strftime("%Y-%m-%d"));
         }
         if self.findings.iter().any(|finding| *finding.code == code::RULE_MISSING) && self.fallback().is_none() {
-            text += ", and the required files that are missing";
+            text += ", and the missing required files unless an older backup has them";
         }
         if first.is_incremental {
             text += &format!(", and the older files unless {} is a full backup", first.name());

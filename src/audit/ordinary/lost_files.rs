@@ -71,6 +71,25 @@ pub(super) fn add_essential(losses: &mut Vec<Loss>, backups: &[&Backup], details
     }
 }
 
+/// Returns the `watched` paths that are in none of the records, so that their loss could never be reported.
+pub(super) fn never_seen(watched: &[String], record_count: usize, details: &dyn Details) -> Vec<String> {
+    let mut unseen = watched.to_vec();
+    let mut has_evidence = false;
+    for index in (0..record_count).rev() {
+        if unseen.is_empty() {
+            break;
+        }
+        let (Some(census), Some(essentials)) = (details.census(index), details.essentials(index)) else { continue };
+        has_evidence = true;
+        let items: Vec<HashedPath> = census.items.keys().map(|name| HashedPath::of(name.as_bytes())).collect();
+        unseen.retain(|name| {
+            let path = HashedPath::of(name.as_bytes());
+            !essentials.files.contains_key(&path) && !items.iter().any(|item| item.is_within(&path))
+        });
+    }
+    if has_evidence { unseen } else { Vec::new() }
+}
+
 /// Returns the backups in which a loss that is still reported can have begun, and those that established the file.
 fn recent<'s, 'b>(backups: &'s [&'b Backup]) -> &'s [&'b Backup] {
     let newest = backups.last().and_then(|newest| newest.start()).unwrap_or_default();

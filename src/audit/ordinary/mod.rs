@@ -82,6 +82,8 @@ pub struct SeriesAudit {
     unselected: BTreeSet<usize>,
     /// The names in [`SeriesOptions`](crate::SeriesOptions) that match no series.
     pub unknown_names: Vec<String>,
+    /// The values of `--watch-item` that no backup has.
+    pub unknown_items: Vec<String>,
     /// The files that are not backups, and belong to no series.
     pub(crate) other_files: Vec<String>,
     /// The names of the series that were not checked, each with the reason.
@@ -410,6 +412,7 @@ impl<'a> AllSeries<'a> {
 
         self.add_leftovers(&mut audit, aliases);
         self.add_unknown_names(&mut audit);
+        audit.unknown_items = lost_files::never_seen(&options.items.watched, self.records.len(), details);
         audit
     }
 

@@ -162,6 +162,15 @@ fn check_names(args: &AuditArgs, audit: &Audit, records: &[ArchiveRecord]) -> Re
         let name = escaped(name.as_bytes());
         output::print_warning(&format!("no series is named {name}; use a name that the report shows"));
     }
+    // A site may set these once for all its directories, which must not cause a mail every night.
+    if !args.reading.effort.quiet {
+        for name in &audit.series.unknown_items {
+            let name = escaped(name.as_bytes());
+            output::print_warning(&format!(
+                "--watch-item {name} matches nothing that is compared; give the whole path, as `veritar list` shows it"
+            ));
+        }
+    }
     for warning in &audit.series.warnings {
         output::print_warning(warning);
     }

@@ -83,6 +83,21 @@ fn stored_results_remember_a_loss_and_unread_members_are_none() {
 }
 
 #[test]
+fn a_mistyped_watched_item_is_reported() {
+    let shell = Shell::new(
+        "mkdir -p b site/cache; seq 9 | tee site/ledger site/cache/{a,b,c}; tar -cf b/site-2030-01-04.tar ./site",
+    );
+    let is_reported = |options: &str| shell.ok(&format!("{AUDIT} {options} 2>&1")).contains("matches nothing");
+    for name in ["site/ledger", "./site/ledger", "/site/ledger", "site/cache/", "site", "."] {
+        assert!(!is_reported(&format!("--watch-item {name}")), "{name} is in the backup");
+    }
+    for name in ["ledger", "site/legder"] {
+        assert!(is_reported(&format!("--watch-item site/cache --watch-item {name}")), "{name} is not in the backup");
+    }
+    assert!(!is_reported("--watch-item ledger --quiet"));
+}
+
+#[test]
 fn an_encrypted_series_keeps_the_last_copy_without_naming_it() {
     if !program("sqlite3") {
         return;
