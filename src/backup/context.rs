@@ -24,6 +24,10 @@ const MAX_CAPTURED_BYTES: usize = 16 << 20;
 /// The time between two attempts of [`BackupContext::poll`].
 const POLL_INTERVAL: Duration = Duration::from_millis(500);
 
+const SILENT_BACKGROUND: &str = "the command left a background process that has its output open, but wrote nothing until \
+    --stall-timeout; if that process is part of the backup, the archive is incomplete, and the script must end with \
+    `wait`; if it is a service, start it with `>/dev/null 2>&1`";
+
 /// The state that all steps of one backup run share. Clones record commands, errors and warnings in the same lists.
 #[derive(Clone)]
 pub struct BackupContext {
@@ -145,6 +149,22 @@ impl BackupContext {
             }
             Err(error) => Err(self.record_failure(error)),
         }
+    }
+
+    /// Like [`Self::stream`], for the command that writes the backup. Its background processes may write a part of it.
+    pub(crate) fn stream_backup(
+        &self,
+        action: &str,
+        command: &Command,
+        out: &mut dyn Write,
+    ) -> Result<CommandRun, BackupError> {
+        let mut command = command.clone();
+        command.waits_for_background = true;
+        let run = self.stream(action, &command, out)?;
+        if run.left_background {
+            self.add_warning(SILENT_BACKGROUND.to_owned());
+        }
+        Ok(run)
     }
 
     /// Runs a read-only command twice a second until `accept` returns a value for its output.

@@ -71,7 +71,7 @@ fn commands_that_fail_publish_nothing() {
         ("sqlite3 shop.db .dump | head -c 90", 1, "truncated"),
         ("echo 'Error: no such container: shop'", 1, "no such container: shop"),
         ("true", 1, "0 bytes"),
-        ("sleep 60", 4, "no output for 1 seconds"),
+        ("sleep 60", 4, "no output for 1 second;"),
         ("mkdir empty; tar c empty", 1, "tar/no-files"),
     ] {
         let (code, text) = folder.back_up(&["--stall-timeout", "1", "--", "sh", "-c", command]);

@@ -7,6 +7,7 @@
 mod age;
 mod all;
 mod any_command;
+mod background;
 mod by_command;
 mod command_path;
 mod downtime;

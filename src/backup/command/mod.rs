@@ -247,7 +247,9 @@ impl Product for CommandBackup {
 
         let written = result.and_then(|()| match (&self.options.path, &self.options.command) {
             (Some(path), _) => self.copy(path, context, out),
-            (None, Some(command)) => context.stream(BACKUP_ACTION, command, out).map(|_| ProductReport::default()),
+            (None, Some(command)) => {
+                context.stream_backup(BACKUP_ACTION, command, out).map(|_| ProductReport::default())
+            }
             (None, None) => Err(BackupError::not_inspected()),
         });
 
@@ -288,7 +290,7 @@ fn suffix_of(path: &Path) -> String {
 fn run_into(command: &Command, path: &Path, context: &BackupContext) -> Result<(), BackupError> {
     let before = PathState::at(path);
     let command = command.clone().writing_to(path);
-    context.stream(BACKUP_ACTION, &command, &mut io::sink())?;
+    context.stream_backup(BACKUP_ACTION, &command, &mut io::sink())?;
 
     if PathState::at(path) == before {
         return Err(BackupError::Refused(format!(

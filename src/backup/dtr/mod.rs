@@ -313,7 +313,7 @@ impl Product for Dtr {
             ca.save()?;
         }
 
-        match context.stream(BACKUP_ACTION, &self.backup_command(inspected), out) {
+        match context.stream_backup(BACKUP_ACTION, &self.backup_command(inspected), out) {
             Ok(run) => {
                 Ok(ProductReport { warnings: logged_errors(&run).into_iter().collect(), ..ProductReport::default() })
             }

@@ -209,7 +209,7 @@ impl Product for Msr {
     }
 
     fn write_archive(&mut self, context: &BackupContext, out: &mut dyn Write) -> Result<ProductReport, BackupError> {
-        context.stream(BACKUP_ACTION, &self.backup_command(), out)?;
+        context.stream_backup(BACKUP_ACTION, &self.backup_command(), out)?;
         Ok(ProductReport::default())
     }
 }

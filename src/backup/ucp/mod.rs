@@ -297,7 +297,7 @@ impl Ucp {
         out: &mut dyn Write,
         report: &mut ProductReport,
     ) -> Result<(), BackupError> {
-        match context.stream(BACKUP_ACTION, command, out) {
+        match context.stream_backup(BACKUP_ACTION, command, out) {
             Ok(run) => {
                 report.warnings.extend(logged_errors(&run));
                 Ok(())

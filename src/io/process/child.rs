@@ -153,6 +153,12 @@ impl ChildProcess {
         Ok(self.is_finished || waitid(WaitId::Pid(self.pid), options)?.is_some())
     }
 
+    /// Returns whether the program has exited with code 0. This does not reap it either.
+    pub(super) fn has_succeeded(&self) -> bool {
+        let options = WaitIdOptions::EXITED | WaitIdOptions::NOHANG | WaitIdOptions::NOWAIT;
+        matches!(waitid(WaitId::Pid(self.pid), options), Ok(Some(status)) if status.exit_status() == Some(0))
+    }
+
     /// Waits until stdout is readable, the program exits or `timeout` has passed, and writes to stdin in the meantime.
     /// Returns whether stdout is readable. If `state` says that the program has already exited, its exit does not end
     /// the wait.

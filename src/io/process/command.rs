@@ -55,6 +55,8 @@ pub struct Command {
     pub has_watchdog: bool,
     /// Whether a timeout terminates only the program itself, so that the processes it has started survive.
     pub keeps_descendants: bool,
+    /// Whether the output includes what background processes write after the program has exited.
+    pub waits_for_background: bool,
 }
 
 impl Command {
@@ -71,6 +73,7 @@ impl Command {
             grace_period: DEFAULT_GRACE_PERIOD,
             has_watchdog: false,
             keeps_descendants: false,
+            waits_for_background: false,
         }
     }
 

@@ -4,7 +4,7 @@ use std::time::Duration;
 use std::{fmt, io};
 
 use serde::{Deserialize, Serialize};
-use veritar_core::escaped_short;
+use veritar_core::{counted, escaped_short};
 
 use super::CommandRun;
 use super::stderr::without_workflow_commands;
@@ -38,6 +38,8 @@ pub enum CommandFailure {
     Signal(i32),
     /// The program wrote no output for this long, and was terminated.
     TimedOut(Duration),
+    /// The program exited, but a background process went on writing its output and did not end. It was terminated.
+    Unfinished,
     /// The stop flag was set, and the program was terminated.
     Stopped,
     /// The program's output could not be written, and the program was terminated.
@@ -58,6 +60,7 @@ impl CommandFailure {
             Self::Exit(_) => "fix the error and retry",
             Self::Signal(_) => "check `dmesg` for the out-of-memory killer",
             Self::TimedOut(_) => "check what it is waiting for, or allow more time",
+            Self::Unfinished => "end the script with `wait`, and redirect the output of any service that it starts",
             Self::Stopped => "run it again when ready",
             Self::Output(_) => "check the target (space, quota, disk, network) and retry",
             Self::Monitor(_) => "retry",
@@ -74,7 +77,10 @@ impl fmt::Display for CommandFailure {
             Self::Spawn(error) => write!(f, "was not run: {error}"),
             Self::Exit(code) => write!(f, "failed with exit code {code}"),
             Self::Signal(signal) => write!(f, "was killed by signal {signal}{}", signal_name(*signal)),
-            Self::TimedOut(timeout) => write!(f, "timed out: no output for {} seconds", timeout.as_secs_f64()),
+            Self::TimedOut(timeout) => {
+                write!(f, "timed out: no output for {}", counted(timeout.as_secs_f64(), "second"))
+            }
+            Self::Unfinished => f.write_str("exited, but a background process kept writing and did not finish"),
             Self::Stopped => f.write_str("was interrupted"),
             Self::Output(error) => write!(f, "was terminated because its output could not be written: {error}"),
             Self::Monitor(error) => write!(f, "was terminated because it could not be monitored: {error}"),

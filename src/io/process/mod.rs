@@ -67,7 +67,7 @@ pub struct CommandRun {
     /// The last [`MAX_STDERR_BYTES`] of stderr, with secrets removed. They are not escaped, so use
     /// [`CommandRun::stderr_lines`] to show them.
     pub stderr_tail: Vec<u8>,
-    /// Whether the program left a background process that holds its stdout open.
+    /// Whether the program left a background process that still has its output open.
     pub left_background: bool,
 }
 
@@ -100,14 +100,22 @@ pub fn run_command(
     };
 
     let mut out = CountingWriter { out, bytes: 0 };
-    let streamed = stream(command, &mut process, stderr.as_ref(), stop, progress, &mut out);
-    let left_background = streamed.is_ok() && process.is_stdout_open();
+    let mut streamed = stream(command, &mut process, stderr.as_ref(), stop, progress, &mut out);
+    if streamed.is_ok() && command.waits_for_background && process.has_succeeded() {
+        streamed = wait_for_background(command, &mut process, stderr.as_ref(), stop, progress, &mut out);
+    }
+    let left_background = streamed.is_ok() && is_output_open(command, &process, stderr.as_ref());
     let (exit, cause) = match streamed {
         Ok(()) => match process.reap() {
             Ok(exit) => (exit, failure(exit)),
             Err(error) => (ExitStatus::Unknown, Some(CommandFailure::Monitor(error))),
         },
-        Err(cause) => (process.terminate(), Some(cause)),
+        Err(cause) => {
+            if let CommandFailure::TimedOut(timeout) = cause {
+                debug!("process {} has been silent for {timeout:.0?}, so veritar ends it", process.pid());
+            }
+            (process.terminate(), Some(cause))
+        }
     };
 
     let stderr_tail = stderr.as_mut().map(|stderr| stderr.finish(progress)).unwrap_or_default();
@@ -176,6 +184,52 @@ fn stream(
         unread_bytes = unread_bytes.saturating_sub(out.copy(process, LINGER, ProgramState::Exited, &mut buffer)?);
     }
     Ok(())
+}
+
+/// Copies the output of the processes that the program has left behind, for at most the stall timeout.
+///
+/// A process that outlasts that time without adding to the output is taken for a service, and keeps running.
+fn wait_for_background(
+    command: &Command,
+    process: &mut ChildProcess,
+    stderr: Option<&StderrReader>,
+    stop: &AtomicBool,
+    progress: &mut dyn FnMut(&str),
+    out: &mut CountingWriter<'_>,
+) -> Result<(), CommandFailure> {
+    if !is_output_open(command, process, stderr) {
+        return Ok(());
+    }
+    progress("the command has exited; waiting for its background processes");
+
+    let mut buffer = vec![0; READ_BYTES];
+    let (started, bytes_before) = (Instant::now(), out.bytes);
+    let path_before = command.output.as_deref().and_then(PathState::at);
+    while is_output_open(command, process, stderr) {
+        if let Some(stderr) = stderr {
+            stderr.forward_lines(progress);
+        }
+        if stop.load(Ordering::Relaxed) {
+            return Err(CommandFailure::Stopped);
+        }
+
+        let time_left = command.stall_timeout.saturating_sub(started.elapsed());
+        if time_left.is_zero() {
+            let has_written = match &command.output {
+                Some(path) => PathState::at(path) != path_before,
+                None => out.bytes > bytes_before,
+            };
+            return if has_written { Err(CommandFailure::Unfinished) } else { Ok(()) };
+        }
+        out.copy(process, time_left, ProgramState::Exited, &mut buffer)?;
+    }
+    Ok(())
+}
+
+/// Whether some process may still add to the output. One that writes to a path, as in `pg_dump > FILE &`, only shows
+/// by its stderr.
+fn is_output_open(command: &Command, process: &ChildProcess, stderr: Option<&StderrReader>) -> bool {
+    process.is_stdout_open() || (command.output.is_some() && stderr.is_some_and(StderrReader::has_writer))
 }
 
 /// The destination of the program's stdout, with the number of bytes written to it.

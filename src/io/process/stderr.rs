@@ -4,7 +4,7 @@
 
 use std::collections::VecDeque;
 use std::io::Read as _;
-use std::os::fd::OwnedFd;
+use std::os::fd::{AsFd as _, OwnedFd};
 use std::process::ChildStderr;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
@@ -36,6 +36,8 @@ pub(super) struct StderrReader {
     thread: Option<JoinHandle<Tail>>,
     /// The write end of a pipe. Closing it asks the thread to finish.
     quit: Option<OwnedFd>,
+    /// A second descriptor of the pipe that the thread reads.
+    pipe: OwnedFd,
     lines: Receiver<String>,
     started: Instant,
     /// The time of the last output, in milliseconds since `started`.
@@ -46,6 +48,7 @@ impl StderrReader {
     pub(super) fn start(stderr: ChildStderr, redactor: Redactor) -> std::io::Result<Self> {
         let (quit_receiver, quit) =
             std::io::pipe().map(|(reader, writer)| (OwnedFd::from(reader), OwnedFd::from(writer)))?;
+        let pipe = stderr.as_fd().try_clone_to_owned()?;
         let (sender, lines) = sync_channel(MAX_QUEUED_LINES);
         let started = Instant::now();
         let last_activity = Arc::new(AtomicU64::new(0));
@@ -62,7 +65,7 @@ impl StderrReader {
                 || activity.store(u64::try_from(started.elapsed().as_millis()).unwrap_or(0), Ordering::Relaxed);
             splitter.read_all(stderr, &quit_receiver, &note_activity)
         })?;
-        Ok(Self { thread: Some(thread), quit: Some(quit), lines, started, last_activity })
+        Ok(Self { thread: Some(thread), quit: Some(quit), pipe, lines, started, last_activity })
     }
 
     /// Passes the queued lines to `progress`.
@@ -75,6 +78,13 @@ impl StderrReader {
     /// Returns the time at which the program last wrote to stderr.
     pub(super) fn last_activity(&self) -> Instant {
         self.started + Duration::from_millis(self.last_activity.load(Ordering::Relaxed))
+    }
+
+    /// Returns whether any process may still write to stderr.
+    pub(super) fn has_writer(&self) -> bool {
+        let mut fds = [PollFd::new(&self.pipe, PollFlags::IN)];
+        let polled = poll(&mut fds, Some(&Timespec::default()));
+        polled.is_err() || !fds[0].revents().contains(PollFlags::HUP)
     }
 
     /// Reads what is in the pipe by now, and returns the tail of all output.

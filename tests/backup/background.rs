@@ -1,0 +1,43 @@
+//! Backup commands that exit while their background processes are still running.
+
+use support::shell::Shell;
+
+const BACKUP: &str = "veritar backup command --name shop --to b --unencrypted --keep-last 1";
+
+/// This pauses for longer than veritar waits for the background processes of other commands.
+const SLOW_EXPORT: &str = "seq -f %g,a 700; sleep 3; seq -f %g,a 701 1000";
+
+#[test]
+fn late_output_is_part_of_the_backup() {
+    let shell = Shell::new("mkdir b");
+    shell.ok(&format!("{BACKUP} --suffix csv -- sh -c '({SLOW_EXPORT}) &'; seq -f %g,a 1000 | cmp - b/*.csv"));
+}
+
+#[test]
+fn a_path_is_only_read_after_its_writer_has_ended() {
+    let shell = Shell::new("mkdir b");
+    shell.ok(&format!("{BACKUP} --path a.csv -- sh -c '({SLOW_EXPORT}) > a.csv & sleep 0.2'"));
+    shell.ok("seq -f %g,a 1000 | cmp - b/*.csv");
+}
+
+#[test]
+fn a_writer_that_does_not_end_fails_the_backup() {
+    let shell = Shell::new(&format!("mkdir b; {BACKUP} --suffix csv -- seq -f %g,a 1000"));
+    for (option, redirection) in [("--suffix csv", ""), ("--path a.csv", "> a.csv")] {
+        let script = format!("(seq -f %g,a 900; while sleep 0.1; do echo 1,a; done) {redirection} &");
+        let (exit, out, errors) = shell.run(&format!("{BACKUP} --stall-timeout 2 {option} -- sh -c '{script}'"));
+        assert!(exit != 0 && format!("{out}{errors}").contains("`wait`"), "{out}{errors}");
+        shell.ok("seq -f %g,a 1000 | cmp - b/*.csv");
+    }
+}
+
+#[test]
+fn a_service_keeps_running_and_only_causes_a_warning_if_it_holds_the_output() {
+    for (redirection, is_warned) in [("", true), (">/dev/null 2>&1", false)] {
+        let shell = Shell::new("mkdir b");
+        let script = format!("seq -f %g,a 1000; sleep 60 {redirection} & echo $! > service");
+        let text = shell.ok(&format!("{BACKUP} --stall-timeout 2 --suffix csv -- sh -c '{script}' 2>&1"));
+        assert_eq!(text.contains("left a background process"), is_warned, "{text}");
+        shell.ok("grep sleeping /proc/$(cat service)/status; kill $(cat service)");
+    }
+}
