@@ -182,7 +182,7 @@ fn log_result(Outcome { source, rules, verdict, bytes, .. }: &Outcome) {
         debug!("{source}: the rule set `{}` applies: {}", set.id, set.why);
     }
     if rules.is_empty() {
-        debug!("{source}: no rule set applies");
+        debug!("{source}: no rule set applies, so the archive alone cannot show that it is complete");
     }
-    debug!("{source}: read {bytes} bytes, and the verdict is {verdict}");
+    debug!("{source}: read {bytes} bytes, and its own verdict is {verdict}");
 }

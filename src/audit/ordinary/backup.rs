@@ -1,6 +1,7 @@
 //! Collects the facts about each backup of a series: its condition, its time and its size.
 
 use jiff::Timestamp;
+use tracing::debug;
 use veritar_core::code::{self, Severity};
 use veritar_core::{Area, Container, FindingKind, base_name_str, escaped_short, parent_path_str};
 use veritar_history::cluster::{AuditedArchive as _, doubts_only_completeness, irregular_end};
@@ -326,5 +327,17 @@ fn uncompressed_bytes(record: &ArchiveRecord) -> Option<u64> {
     match &record.inventory {
         Some(members) if record.packaging().container == Some(Container::Zip) => Some(members.content_bytes),
         _ => Some(record.accounts?.payload_bytes),
+    }
+}
+
+/// Writes the time and the level of each backup to the debug log, oldest first.
+pub(super) fn log_history(backups: &[Backup]) {
+    for backup in backups {
+        let path = &backup.path;
+        match (backup.is_incremental, backup.predecessor.and_then(|position| backups.get(position))) {
+            (false, _) => debug!("{path}: counts as the full backup of {}", backup.time_text()),
+            (true, Some(base)) => debug!("{path}: counts as the increment of {}, on {}", backup.time_text(), base.path),
+            (true, None) => debug!("{path}: counts as the increment of {}, without a base", backup.time_text()),
+        }
     }
 }

@@ -403,6 +403,9 @@ impl<'a> AllSeries<'a> {
         audit.listed.sort_by(|first, second| first.name.cmp(&second.name));
         self.compare_series(&mut audit.listed, details);
         self.add_advice(&mut audit.listed);
+        for series in &audit.listed {
+            backup::log_history(&series.backups);
+        }
         if options.series.wants_drafts {
             audit.drafts = self.drafts(&own_groups, &audit.listed);
         }

@@ -41,6 +41,7 @@ const BACKOFF: BackoffConfig =
 const LISTING_QUERIES: [&str; 2] = ["list-type=2", "comp=list"];
 
 const BAD_REQUEST: u16 = 400;
+const METHOD_NOT_ALLOWED: u16 = 405;
 const NOT_IMPLEMENTED: u16 = 501;
 const UNAVAILABLE: u16 = 503;
 
@@ -171,7 +172,12 @@ impl HttpService for Client {
         let is_list =
             request.uri().query().is_some_and(|query| LISTING_QUERIES.iter().any(|list| query.contains(list)));
         let is_conditional_write = *request.method() == Method::PUT && request.headers().contains_key("if-none-match");
+        let is_head = *request.method() == Method::HEAD;
         let mut response = self.execute_logged(request).await?;
+        // `object_store` takes the first status for a missing file, and retries the second. Both call for GET instead.
+        if is_head && matches!(response.status().as_u16(), METHOD_NOT_ALLOWED | NOT_IMPLEMENTED) {
+            *response.status_mut() = BAD_REQUEST.try_into().unwrap_or(response.status());
+        }
         if self.store == Some(Scheme::S3) && matches!(response.status().as_u16(), BAD_REQUEST | NOT_IMPLEMENTED) {
             response = with_right_retries(response, is_conditional_write).await?;
         }

@@ -131,7 +131,8 @@ fn reason(cause: &str) -> String {
         let status = answer.split(": ").next().unwrap_or_default();
         return format!("the server answered {status}; try again later, or check the address");
     }
-    let cause: String = cause.chars().take(MAX_REASON_CHARS).collect();
+    // `object_store` ends some texts with the path in the store, which is empty on a web server.
+    let cause: String = cause.trim_end_matches(" by ").chars().take(MAX_REASON_CHARS).collect();
     format!("unexpected answer from the server: {cause}; download the file and verify the local copy")
 }
 

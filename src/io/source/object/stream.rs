@@ -228,7 +228,7 @@ async fn receive(
     let mut buffer = pool.buffer();
     for _ in 0..MAX_REQUESTS_PER_RANGE {
         let mut response = object.get(range.clone()).await?;
-        while let Some(bytes) = response.try_next().await.map_err(|error| explained(&error))? {
+        while let Some(bytes) = response.try_next().await.map_err(|error| broken_off(&error, range.start))? {
             range.start += bytes.len() as u64;
             if range.start > range.end {
                 return Err(io::Error::other(
@@ -266,4 +266,10 @@ async fn receive(
         io::ErrorKind::UnexpectedEof,
         format!("the server sent {missing} bytes fewer than it announced; try again later"),
     ))
+}
+
+fn broken_off(error: &object_store::Error, offset: u64) -> io::Error {
+    debug!("a download has broken off at byte {offset}");
+    let cause = explained(error);
+    io::Error::new(cause.kind(), format!("the download broke off at byte {offset}: {cause}"))
 }

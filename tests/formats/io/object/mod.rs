@@ -5,7 +5,7 @@ mod client;
 mod credentials;
 mod proxy;
 mod servers;
-mod tls;
+mod web;
 
 use std::path::{Path, PathBuf};
 use std::sync::Arc;

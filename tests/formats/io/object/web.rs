@@ -1,0 +1,59 @@
+//! Downloads from Python's web server, which uses OpenSSL for TLS.
+
+use support::programs;
+use support::shell::Shell;
+
+const CERTIFICATES: &str = "
+    issue() { openssl req -x509 -newkey ec -pkeyopt ec_paramgen_curve:P-256 -nodes -keyout $1.key -out $1.pem \\
+        -subj /CN=$1 \"${@:2}\"; }
+    issue authority
+    issue server -CA authority.pem -CAkey authority.key -addext subjectAltName=IP:127.0.0.1 \\
+        -addext basicConstraints=CA:FALSE";
+
+/// Serves the current directory while it runs its arguments as a command, with the address of `a.tar` appended.
+const SERVER: &str = "
+import http.server, ssl, subprocess, sys, threading
+class Handler(http.server.SimpleHTTPRequestHandler):
+    METHODS
+context = ssl.SSLContext(ssl.PROTOCOL_TLS_SERVER)
+context.load_cert_chain('server.pem', 'server.key')
+server = http.server.ThreadingHTTPServer(('127.0.0.1', 0), Handler)
+server.socket = context.wrap_socket(server.socket, server_side=True)
+threading.Thread(target=server.serve_forever, daemon=True).start()
+sys.exit(subprocess.call([*sys.argv[1:], f'https://127.0.0.1:{server.server_port}/a.tar']))
+";
+
+const LIST: &str = "AWS_CA_BUNDLE=authority.pem VERITAR_LOG=debug python3 serve.py veritar list";
+
+/// Prepares a server whose handler of requests has these `methods`.
+fn with_server(methods: &str) -> Option<Shell> {
+    if !programs(&["openssl", "python3"]) {
+        return None;
+    }
+    let shell = Shell::new(&format!("seq 9 > ledger; tar -cf a.tar ledger; {CERTIFICATES}"));
+    shell.write("serve.py", SERVER.replace("METHODS", methods).as_bytes());
+    Some(shell)
+}
+
+#[test]
+fn a_private_authority_is_only_trusted_if_the_user_names_it() {
+    let Some(shell) = with_server("pass") else { return };
+    assert!(shell.ok(LIST).contains("ledger"));
+    shell.fails("python3 serve.py veritar list", 4, &["AWS_CA_BUNDLE"]);
+}
+
+#[test]
+fn a_server_may_refuse_head_requests() {
+    for status in [403, 405, 501] {
+        let Some(shell) = with_server(&format!("def do_HEAD(self): self.send_error({status})")) else { return };
+        let (exit, listing, log) = shell.run(LIST);
+        assert!(exit == 0 && listing.contains("ledger"), "{status}: {log}");
+        assert!(!log.contains("retried"), "{status}: {log}");
+    }
+}
+
+#[test]
+fn a_broken_download_is_logged_and_is_no_damage() {
+    let Some(shell) = with_server("def copyfile(self, source, out): out.write(source.read(700))") else { return };
+    shell.fails(LIST, 4, &["debug: a download has broken off at byte 700", "broke off at byte 700"]);
+}
