@@ -30,6 +30,8 @@ pub enum EnvValue {
 }
 
 /// A program with its arguments, environment, input and time limits. Its input is not serialized.
+///
+/// A new field needs a default: during an upgrade, a run can pass commands to a process of the next version.
 #[derive(Debug, Clone, Serialize, Deserialize)]
 pub struct Command {
     /// A path, or a name that is looked up in `PATH`.
@@ -56,6 +58,7 @@ pub struct Command {
     /// Whether a timeout terminates only the program itself, so that the processes it has started survive.
     pub keeps_descendants: bool,
     /// Whether the output includes what background processes write after the program has exited.
+    #[serde(default)]
     pub waits_for_background: bool,
 }
 
