@@ -59,7 +59,9 @@ fn an_audit_names_what_was_lost_and_nothing_else() {
             shell.ok(&format!("{step}\ntar -C recovered-* -df b/site-2030-01-02.tar"));
             let text = shell.run(&format!("{AUDIT} --quiet")).1;
             let option = text.split('`').find(|quoted| quoted.starts_with("--accept-loss")).unwrap();
-            assert_eq!(shell.ok(&format!("{AUDIT} --quiet {option}")), "");
+            // An empty dump shows that its command still fails, so it has a warning of its own.
+            let skip = if change.starts_with(": >") { "--skip-content '*.sql'" } else { "" };
+            assert_eq!(shell.ok(&format!("{AUDIT} --quiet {option} {skip}")), "");
             let verified = shell.ok("veritar verify --allow-unknown b/*4.tar --previous b/*2.tar");
             assert!(verified.contains("warning[loss/"), "{verified}");
         }

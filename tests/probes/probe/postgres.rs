@@ -239,7 +239,8 @@ fn dumps_must_have_all_rows() {
     server.shell("psql -q -c 'create table empty (number int)'");
     for option in sampled(2, ["", "--inserts", "--rows-per-insert=7", "--data-only"]) {
         server.shell(&format!("pg_dump -F tar {option} > dump.tar"));
-        assert_eq!(problems(&server.verify("dump.tar")), [""; 0], "{option}");
+        let expected: &[&str] = if option == "--data-only" { &["dump/no-definitions"] } else { &[] };
+        assert_eq!(problems(&server.verify("dump.tar")), expected, "{option}");
     }
     for option in ["", "--inserts"] {
         server.shell(&format!("pg_dump -F tar {option} > dump.tar; rm -rf dump; mkdir dump; tar xf dump.tar -C dump"));
@@ -337,7 +338,7 @@ fn useless_dumps_are_pointed_out() {
         ("--inserts unfilled", "dump/no-rows"),
         ("--table crm.customers", "dump/missing-schema"),
         ("--table '\"Old one\".customers'", "dump/missing-schema"),
-        ("--table crm.customers --data-only", ""),
+        ("--table crm.customers --data-only", "dump/no-definitions"),
         ("--schema crm", ""),
         ("", ""),
     ];

@@ -228,7 +228,11 @@ fn damaged(
     let mut found = problems(&verify(packed(&copy.storage())));
     found.remove(&(ERROR, "reference/incomplete"));
     let pulled = copy.images_pulled();
-    (found, IMAGES.iter().copied().filter(|image| !pulled.contains(image)).collect())
+    let failed: Vec<&str> = IMAGES.iter().copied().filter(|image| !pulled.contains(image)).collect();
+    if found.remove(&(WARNING, "reference/mostly-broken")) {
+        assert!(failed.len() * 2 > IMAGES.len(), "the registry serves most images, except {failed:?}");
+    }
+    (found, failed)
 }
 
 #[test]
