@@ -66,6 +66,7 @@ mod tests {
                 duration: std::time::Duration::ZERO,
                 stderr_tail: stderr.into(),
                 left_background: false,
+                has_unchecked_writer: false,
             };
             let warning = logged_errors(&run).unwrap();
             assert!(warning.contains(expected), "{warning}");

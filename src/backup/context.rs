@@ -24,9 +24,9 @@ const MAX_CAPTURED_BYTES: usize = 16 << 20;
 /// The time between two attempts of [`BackupContext::poll`].
 const POLL_INTERVAL: Duration = Duration::from_millis(500);
 
-const SILENT_BACKGROUND: &str = "the command left a background process that has its output open, but wrote nothing until \
-    --stall-timeout; if that process is part of the backup, the archive is incomplete, and the script must end with \
-    `wait`; if it is a service, start it with `>/dev/null 2>&1`";
+const UNCHECKED_WRITER: &str = "the command left a background process whose exit code veritar cannot see, so the \
+    archive may be incomplete; if that process is part of the backup, let the script check it with `wait $!`; if it is a \
+    service, start it with `>/dev/null 2>&1`";
 
 /// The state that all steps of one backup run share. Clones record commands, errors and warnings in the same lists.
 #[derive(Clone)]
@@ -161,8 +161,8 @@ impl BackupContext {
         let mut command = command.clone();
         command.waits_for_background = true;
         let run = self.stream(action, &command, out)?;
-        if run.left_background {
-            self.add_warning(SILENT_BACKGROUND.to_owned());
+        if run.has_unchecked_writer {
+            self.add_warning(UNCHECKED_WRITER.to_owned());
         }
         Ok(run)
     }

@@ -41,3 +41,17 @@ fn a_service_keeps_running_and_only_causes_a_warning_if_it_holds_the_output() {
         shell.ok("grep sleeping /proc/$(cat service)/status; kill $(cat service)");
     }
 }
+
+#[test]
+fn the_complete_backup_stays_if_a_background_writer_crashes_or_hangs() {
+    for ending in ["sleep 3; exit 1", "sleep 8"] {
+        let shell = Shell::new(&format!("mkdir b; {BACKUP} --suffix csv -- seq -f %g,a 1000; ls b/*.csv > complete"));
+        let script = format!("(seq -f %g,a 990; {ending}) &");
+        let text = shell.ok(&format!("{BACKUP} --stall-timeout 2 --suffix csv -- sh -c '{script}' 2>&1"));
+        assert!(text.contains("left a background process"), "{text}");
+        shell.ok("seq -f %g,a 1000 | cmp - $(cat complete)");
+
+        // The same content replaces both if the command has vouched for it.
+        shell.ok(&format!("{BACKUP} --suffix csv -- seq -f %g,a 990; test $(ls b/*.csv | wc -l) = 1"));
+    }
+}

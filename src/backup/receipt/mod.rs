@@ -178,6 +178,7 @@ fn command_info(record: &CommandRecord) -> CommandInfo {
         },
         bytes: run.map_or(0, |run| run.stdout_bytes),
         said: stderr,
+        has_unchecked_writer: run.is_some_and(|run| run.has_unchecked_writer),
     }
 }
 

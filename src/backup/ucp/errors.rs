@@ -67,6 +67,7 @@ mod tests {
             )
             .into_bytes(),
             left_background: false,
+            has_unchecked_writer: false,
         };
         let error = CommandError { command: "docker".to_owned(), cause: CommandFailure::Exit(1), run: Some(run) };
         explain(error, output_dir.map(Path::new))

@@ -270,6 +270,9 @@ pub struct CommandInfo {
     pub bytes: u64,
     /// The last lines that the command wrote to standard error.
     pub said: Vec<String>,
+    /// Whether a background process has outlasted the command, and may have failed to write its part of the archive.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub has_unchecked_writer: bool,
 }
 
 impl Receipt {
@@ -289,9 +292,10 @@ impl Receipt {
         parse_json(json)
     }
 
-    /// Drops the commands and most of the report. This saves memory when thousands of receipts are loaded.
+    /// Drops most commands and most of the report. This saves memory when thousands of receipts are loaded.
     pub fn without_details(mut self) -> Self {
-        self.ran = Vec::new();
+        self.ran.retain(|command| command.has_unchecked_writer);
+        self.ran.shrink_to_fit();
         self.paths = None;
         if let Some(baseline) = &mut self.baseline {
             baseline.forget_items();

@@ -19,6 +19,10 @@ pub struct LossEvidence {
     /// Whether the backup may have further loss warnings or empty databases that its receipt does not list.
     may_be_incomplete: bool,
     databases: DatabaseStates,
+    /// The size of the content before compression.
+    content_bytes: u64,
+    /// Whether a process with an unknown exit code had the output open. Only the size can then show an early end.
+    has_unchecked_writer: bool,
 }
 
 impl LossEvidence {
@@ -34,6 +38,11 @@ impl LossEvidence {
         }
         if let Some(loss) = self.lost_database(earlier) {
             return Some(loss);
+        }
+        if self.has_unchecked_writer && self.content_bytes < earlier.content_bytes {
+            return Some(
+                "the content is smaller, and a background process may have failed to write the rest".to_owned(),
+            );
         }
         let too_many = "too many members are empty or damaged to compare them; if that is harmless, exclude them with \
             --skip-content";
@@ -115,6 +124,8 @@ impl Receipt {
             evidence.add_sign(sign);
         }
         evidence.may_be_incomplete = signs.may_be_incomplete || evidence.databases.may_have_more_empty;
+        evidence.content_bytes = self.content_bytes.unwrap_or(self.bytes);
+        evidence.has_unchecked_writer = self.ran.iter().any(|command| command.has_unchecked_writer);
         evidence
     }
 }

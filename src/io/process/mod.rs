@@ -69,6 +69,8 @@ pub struct CommandRun {
     pub stderr_tail: Vec<u8>,
     /// Whether the program left a background process that still has its output open.
     pub left_background: bool,
+    /// Whether veritar has waited for a background process with the output open, whose exit code it cannot see.
+    pub has_unchecked_writer: bool,
 }
 
 /// Runs `command` and writes its stdout to `out`. Lines of its stderr are passed to `progress`, escaped and without
@@ -101,8 +103,13 @@ pub fn run_command(
 
     let mut out = CountingWriter { out, bytes: 0 };
     let mut streamed = stream(command, &mut process, stderr.as_ref(), stop, progress, &mut out);
+    let mut has_unchecked_writer = false;
     if streamed.is_ok() && command.waits_for_background && process.has_succeeded() {
+        let holds_stdout = process.is_stdout_open();
+        let waiting = Instant::now();
         streamed = wait_for_background(command, &mut process, stderr.as_ref(), stop, progress, &mut out);
+        // A filter of stderr, as in `2> >(tee log >&2)`, ends a moment after the program and does not count.
+        has_unchecked_writer = holds_stdout || waiting.elapsed() >= LINGER.min(command.stall_timeout);
     }
     let left_background = streamed.is_ok() && is_output_open(command, &process, stderr.as_ref());
     let (exit, cause) = match streamed {
@@ -125,7 +132,16 @@ pub fn run_command(
     if left_background {
         debug!("process {pid} has left another process behind, which still has its output open");
     }
-    let run = CommandRun { exit, pid, stdout_bytes: out.bytes, started, duration, stderr_tail, left_background };
+    let run = CommandRun {
+        exit,
+        pid,
+        stdout_bytes: out.bytes,
+        started,
+        duration,
+        stderr_tail,
+        left_background,
+        has_unchecked_writer,
+    };
     match cause {
         None => Ok(run),
         Some(cause) => Err(error(cause, Some(run))),
@@ -148,12 +164,7 @@ fn stream(
     let path_state = || command.output.as_deref().and_then(PathState::at);
     let mut last_path_state = path_state();
     while !process.has_exited().map_err(CommandFailure::Monitor)? {
-        if let Some(stderr) = stderr {
-            stderr.forward_lines(progress);
-        }
-        if stop.load(Ordering::Relaxed) {
-            return Err(CommandFailure::Stopped);
-        }
+        report_and_check_stop(stderr, stop, progress)?;
 
         let last_activity = stderr.map_or(last_output, StderrReader::last_activity).max(last_output);
         let time_left = command.stall_timeout.saturating_sub(last_activity.elapsed());
@@ -206,12 +217,7 @@ fn wait_for_background(
     let (started, bytes_before) = (Instant::now(), out.bytes);
     let path_before = command.output.as_deref().and_then(PathState::at);
     while is_output_open(command, process, stderr) {
-        if let Some(stderr) = stderr {
-            stderr.forward_lines(progress);
-        }
-        if stop.load(Ordering::Relaxed) {
-            return Err(CommandFailure::Stopped);
-        }
+        report_and_check_stop(stderr, stop, progress)?;
 
         let time_left = command.stall_timeout.saturating_sub(started.elapsed());
         if time_left.is_zero() {
@@ -224,6 +230,17 @@ fn wait_for_background(
         out.copy(process, time_left, ProgramState::Exited, &mut buffer)?;
     }
     Ok(())
+}
+
+fn report_and_check_stop(
+    stderr: Option<&StderrReader>,
+    stop: &AtomicBool,
+    progress: &mut dyn FnMut(&str),
+) -> Result<(), CommandFailure> {
+    if let Some(stderr) = stderr {
+        stderr.forward_lines(progress);
+    }
+    if stop.load(Ordering::Relaxed) { Err(CommandFailure::Stopped) } else { Ok(()) }
 }
 
 /// Whether some process may still add to the output. One that writes to a path, as in `pg_dump > FILE &`, only shows
