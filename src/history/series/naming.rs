@@ -55,8 +55,12 @@ pub(super) fn mark_calendar_slots(files: &mut [Candidate<'_>]) {
 
 /// Whether a field after the date is the year, month, week or weekday of that date, or a zone with summer time.
 fn repeats_date(field: &Field<'_>, file: &Candidate<'_>) -> bool {
-    let Some(date) = file.stamp.as_ref().and_then(|stamp| date_at(stamp.start)) else { return false };
-    if file.date_start > Some(field.start) || field.is_attached() {
+    let Some(stamp) = &file.stamp else { return false };
+    let Some(date) = date_at(stamp.start) else { return false };
+    // In `2027-01-05-web-01`, the last number only happens to be that of the month.
+    let numbers_a_word =
+        field.kind == FieldKind::Number && field.text.len() < "2027".len() && field.words_before > stamp.words_before;
+    if file.date_start > Some(field.start) || field.is_attached() || numbers_a_word {
         return false;
     }
     let is_zone = field.kind == FieldKind::TimeWord && field.text.ends_with('T') && field.text != "GMT";

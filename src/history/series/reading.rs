@@ -80,6 +80,8 @@ pub(super) struct Stamp {
     pub(super) is_utc: bool,
     /// The indexes of the fields that were read.
     pub(super) fields: Range<usize>,
+    /// The number of words before the last of these fields.
+    pub(super) words_before: u16,
     /// Whether the numbers have leading zeros, equal separators and no word between them, unlike most versions.
     pub(super) is_tidy: bool,
     pub(super) has_month_name: bool,
@@ -137,6 +139,7 @@ impl Reading {
             seconds,
             is_utc: self.has(Epoch) || ["z", "utc", "gmt"].into_iter().any(has_word),
             fields: self.first_field..cursor.next,
+            words_before: used.last()?.words_before,
             is_tidy: cursor.is_tidy
                 && date_joints.len() <= 1
                 && used.first()?.words_before == used.last()?.words_before,

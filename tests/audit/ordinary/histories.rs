@@ -117,8 +117,19 @@ fn inferred_names_stay_the_same() {
             ));
         }
     }
-    // One simulated layout is known to change its name: `%B-%d-%Y-db_01-PID`.
+    // One simulated layout is known to change its name: in a copy of monthly files, `23May26` has two readings.
     assert!(wrong.len() <= by_tier(0, 1), "{}", wrong.join("\n"));
+}
+
+#[test]
+fn the_number_of_a_host_stays_in_the_name_when_it_is_that_of_the_month() {
+    for month in ["01", "03"] {
+        let shell = Shell::new(&format!(
+            "mkdir b; seq 3000 > data; for day in 14 15 16; do tar -czf b/2025-{month}-$day-web-01.tgz data; done"
+        ));
+        let (_, report, _) = shell.run("veritar audit b");
+        assert!(report.contains("web-01: 3 archives"), "{report}");
+    }
 }
 
 /// Writes the archives with GNU tar. Only the newest of each source lacks the member `old`.
