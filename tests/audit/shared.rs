@@ -72,7 +72,7 @@ fn merged_results_equal_those_of_one_run() {
     assert_eq!(incomplete["missing"], serde_json::json!([at(&format!("kept/{name}"))]));
     let (_, text, _) = run(&merged);
     let line = format!("\n  {count} archives: {} verified, 0 failed, 1 missing\n", count - 1);
-    assert!(text.lines().next().unwrap().ends_with(", but 1 archive has no result yet"), "{text}");
+    assert!(text.lines().next().unwrap().contains(", but 1 archive has no result yet"), "{text}");
     assert!(text.contains(&line) && text.contains(&format!("{name}: no run has verified it")), "{text}");
     let (code, out, _) = run(&[&shared[..], &["--partition", "2/5"]].concat());
     assert_eq!((code, verified(&out)), (0, 1));

@@ -87,7 +87,8 @@ fn a_draft_keeps_healthy_nights_silent_and_reports_a_stopped_job() {
     for (seed, first, audit) in regular_jobs() {
         let tables: Vec<SeriesTable> = audit.series.drafts.into_iter().filter_map(|draft| draft.table).collect();
         let mut audits = next_nights(seed, &first).map(|night| audit_of(&night, &tables));
-        let noisy = audits.find(|audit| !is_silent(audit) || audit.series.listed.len() != tables.len());
+        let is_false_alarm = |audit: &Audit| !is_silent(audit) && !first.has_misleading_names;
+        let noisy = audits.find(|audit| is_false_alarm(audit) || audit.series.listed.len() != tables.len());
 
         let stopped = audit_of(&later_history(seed, 40, Some(Mishap::Stopped)), &tables);
         let reported = stopped.series.listed.iter().filter(|series| series.verdict == Readiness::NotReady).count();

@@ -41,6 +41,9 @@ pub(super) struct History {
     /// Whether retention and overwritten names have left fewer than three daily files, so that nothing shows a daily
     /// job.
     pub(super) hides_schedule: bool,
+    /// Whether a copy has left only the times in the names, and those make a punctual job look late: they are in
+    /// another zone, or its runs start on either side of midnight.
+    pub(super) has_misleading_names: bool,
     pub(super) description: String,
 }
 
@@ -207,5 +210,17 @@ pub(super) fn later_history(seed: u64, further_runs: i64, outcome: Option<Mishap
         "seed {seed}: {template} {sources:?} every {hours} h, {mishap:?}, copied {was_copied}, static {is_static}"
     );
     let hides_schedule = ages.contains(&55) && ages.len() - overwritten < 4 + 3;
-    History { files, mishap, hides_schedule, now, zone, hours_between_runs: hours, needs_members, description }
+    let latest_start = &last_run + (stagger * 2 + SignedDuration::from_secs(jitter));
+    let has_misleading_names = was_copied && is_dated && (zone != job_zone || latest_start.date() != last_run.date());
+    History {
+        files,
+        mishap,
+        hides_schedule,
+        has_misleading_names,
+        now,
+        zone,
+        hours_between_runs: hours,
+        needs_members,
+        description,
+    }
 }
