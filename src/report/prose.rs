@@ -113,7 +113,7 @@ fn layout(prefix: &str, text: &str, indent: usize, width: Option<usize>) -> Stri
 }
 
 /// Splits `text` at the spaces that are outside of backticks.
-fn words(text: &str) -> impl Iterator<Item = &str> {
+pub(crate) fn words(text: &str) -> impl Iterator<Item = &str> {
     let mut is_quoted = false;
     text.split(move |character| {
         if character == '`' {

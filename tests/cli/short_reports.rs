@@ -110,3 +110,16 @@ fn a_space_after_the_passphrase_is_named_as_the_cause() {
     let (code, _, error) = shell.run(&format!("veritar verify {} --passphrase-file padded", archive.display()));
     assert!(code == 3 && error.contains("padded") && error.contains("space"), "{error}");
 }
+
+#[test]
+fn a_long_path_leaves_room_for_its_warning() {
+    if !program("script") {
+        return;
+    }
+    let shell =
+        Shell::new(&format!("install -m 600 {0}/unlock-key {0}/bad/swarm-broken-snapshot.tgz .", corpus().display()));
+    let lines = screen(&shell, "veritar verify swarm-broken-snapshot.tgz --unlock-key-file unlock-key");
+    let text = lines.join("\n");
+    assert!(text.contains("8.snap.broken") && text.contains("is forbidden"), "{text}");
+    assert!(lines.iter().all(|line| line.chars().count() <= 80), "{text}");
+}

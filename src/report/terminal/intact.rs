@@ -15,7 +15,7 @@ use veritar_core::{Container, Finding, LayerFormat, counted, escaped, escaped_me
 use veritar_rule::{ARCHIVE_ONLY, CoverageStatus};
 use veritar_verify::{Integrity, Verification};
 
-use crate::prose::{TextWriter, columns, wrapped_lines};
+use crate::prose::{TextWriter, columns, words, wrapped_lines};
 use crate::row::wide_row_label;
 use crate::text::{
     DIMMED, RESTORE_ADVICE, YELLOW, describe_parts, doubt, doubting_warning, has_no_checksums, relies_on_receipt,
@@ -130,12 +130,17 @@ fn write_verdict(out: &mut dyn TextWriter, outcome: &Verification, result: &str)
     let other_columns = columns(&format!("{verdict} : {result}"));
     let room = out.width().unwrap_or(USUAL_WIDTH).saturating_sub(other_columns).max(MIN_NAME_COLUMNS);
 
-    let mut name = escaped(outcome.source.as_bytes()).to_string();
-    let length = name.chars().count();
-    if length > room {
-        name = std::iter::once('…').chain(name.chars().skip(length - room + 1)).collect();
-    }
+    let name = end_of(&escaped(outcome.source.as_bytes()).to_string(), room);
     out.headline(&format!("{verdict} {name}: "), result)
+}
+
+/// Leaves out the beginning of `text` if it has more than `room` characters.
+fn end_of(text: &str, room: usize) -> String {
+    let length = text.chars().count();
+    if length <= room {
+        return text.to_owned();
+    }
+    std::iter::once('…').chain(text.chars().skip(length - room + 1)).collect()
 }
 
 /// Lists the checks that were made, the strongest evidence first. The parts of a split archive precede them.
@@ -290,7 +295,15 @@ impl Row {
     }
 
     fn lines(&self, width: usize) -> Vec<String> {
-        wrapped_lines(&wide_row_label(self.label, self.style), &self.text, width)
+        let label = wide_row_label(self.label, self.style);
+        let room = width.max(USUAL_WIDTH).saturating_sub(columns(&label));
+        // A path that is longer than a line would displace the words that say what is wrong with it.
+        let shortened = |word: &str| {
+            let is_command = word.contains('`');
+            if columns(word) > room && !is_command { end_of(word, room / 2) } else { word.to_owned() }
+        };
+        let words: Vec<String> = words(&self.text).map(shortened).collect();
+        wrapped_lines(&label, &words.join(" "), width)
     }
 }
 
