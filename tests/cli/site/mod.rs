@@ -4,7 +4,7 @@ use support::launch::{path_with_veritar, text, wrapper};
 use support::{corpus, has_root, program, root, scratch};
 
 fn run_site(script: &str) {
-    let programs = ["dockerd", "docker", "docker-registry", "ip", "busybox", "strip", "pgrep", "perl"];
+    let programs = ["dockerd", "docker", "docker-registry", "curl", "ip", "busybox", "strip", "pgrep", "perl"];
     if !has_root() || !programs.iter().all(|name| program(name)) {
         return;
     }
