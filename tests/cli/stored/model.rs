@@ -15,6 +15,8 @@ const FILES: [&str; 5] = ["app.yml", "etc/app.yml", "etc/key", "App.YML", "b\u{f
 struct Shelf {
     shell: Shell,
     random: Random,
+    /// The archive that the last change has overwritten without a new modification time.
+    disguised: Option<String>,
 }
 
 impl Shelf {
@@ -35,17 +37,22 @@ impl Shelf {
 
         let (suffix, write) = self.pick(&FORMATS);
         let (old, new) = (self.archive(), format!("b/site-2030-01-0{}.{suffix}", 1 + self.random.below(6)));
+        // An audit would report such a file as decayed, which no command can know without the results.
+        let touch = self.disguised.take().map(|archive| format!("touch {archive}; ")).unwrap_or_default();
         let change = match self.random.below(9) {
             0..=2 => format!("{write} {new} site"),
             // Only the change time shows that the file has been overwritten.
-            3 => format!("touch -r {old} time; {write} {old} site; touch -r time {old}"),
+            3 => {
+                self.disguised = Some(old.clone());
+                format!("touch -r {old} time; {write} {old} site; touch -r time {old}")
+            }
             4 => format!("[ {old} = {new} ] || mv {old} {new}"),
             5 => format!("[ $(ls b | wc -l) = 1 ] || rm {old}"),
             6 => format!("truncate -s /2 {old}; truncate -s -{} {old}", self.random.below(600)),
             7 => format!("printf x | dd of={old} bs=1 seek={} conv=notrunc status=none", self.random.below(200)),
             _ => "veritar audit b --results r > /dev/null || true".to_owned(),
         };
-        format!("{edit}; {change}")
+        format!("{touch}{edit}; {change}")
     }
 
     fn question(&mut self) -> String {
@@ -64,7 +71,7 @@ fn stored_answers_follow_every_change() {
     let first_seed = if is_nightly() { u64::from(std::process::id()) } else { 1 };
     for seed in first_seed..first_seed + by_tier(1, 10) {
         let shell = Shell::new("mkdir -p b site/etc; echo 1 > site/app.yml; tar -cf b/site-2030-01-01.tar site");
-        let mut shelf = Shelf { shell, random: Random::new(seed) };
+        let mut shelf = Shelf { shell, random: Random::new(seed), disguised: None };
         let mut stored_answers = 0;
         for _ in 0..by_tier(40, 150) {
             let (change, shell) = (shelf.change(), &shelf.shell);
