@@ -76,7 +76,7 @@ fn variable_parts(
             Role::Version => {
                 precision == Precision::Loose || !field.text.contains('.') || field.text.split('.').count() == 3
             }
-            Role::Value => precision == Precision::Loose && is_of_calendar(field, file),
+            Role::Value => precision == Precision::Loose && is_of_calendar(field, file) && !numbers_a_word(field, path),
         };
         if is_variable {
             parts.push(field.range());
@@ -102,6 +102,12 @@ fn is_of_calendar(field: &Field<'_>, file: &Candidate<'_>) -> bool {
     let is_unit = |unit: &&str| date.strftime(unit).to_string() == field.text;
     matches!(field.kind, FieldKind::Month(_))
         || (!field.is_attached() && ["%Y", "%m", "%Y%m", "%V", "%W", "%U"].iter().any(is_unit))
+}
+
+/// In `web-01`, the number may only happen to be that of the month. A wildcard would also match another host.
+fn numbers_a_word(field: &Field<'_>, path: &str) -> bool {
+    let follows_field = SplitPath::of(path).fields.iter().any(|other| other.range().end + 1 == field.start);
+    field.text.len() < "2027".len() && field.preceded_by != '/' && !follows_field
 }
 
 fn pattern_of(path: &str, variable: &[Range<usize>], precision: Precision) -> String {

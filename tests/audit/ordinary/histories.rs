@@ -130,6 +130,8 @@ fn the_number_of_a_host_stays_in_the_name_when_it_is_that_of_the_month() {
         ));
         let (_, report, _) = shell.run("veritar audit b");
         assert!(report.contains("web-01: 3 archives"), "{report}");
+        let (_, draft, _) = shell.run("veritar audit b --print-config");
+        assert!(draft.contains("files = \"*-web-01.tgz\""), "{draft}");
     }
 }
 
