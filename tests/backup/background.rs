@@ -15,9 +15,12 @@ fn late_output_is_part_of_the_backup() {
 
 #[test]
 fn a_path_is_only_read_after_its_writer_has_ended() {
-    let shell = Shell::new("mkdir b");
-    shell.ok(&format!("{BACKUP} --path a.csv -- sh -c '({SLOW_EXPORT}) > a.csv & sleep 0.2'"));
-    shell.ok("seq -f %g,a 1000 | cmp - b/*.csv");
+    for own_log in ["", "2> errors"] {
+        let shell = Shell::new("mkdir b");
+        let script = format!("({SLOW_EXPORT}) > a.csv {own_log} & until [ -s a.csv ]; do sleep 0.1; done");
+        shell.ok(&format!("{BACKUP} --path a.csv -- sh -c '{script}'"));
+        shell.ok("seq -f %g,a 1000 | cmp - b/*.csv");
+    }
 }
 
 #[test]
@@ -44,14 +47,23 @@ fn a_service_keeps_running_and_only_causes_a_warning_if_it_holds_the_output() {
 
 #[test]
 fn the_complete_backup_stays_if_a_background_writer_crashes_or_hangs() {
-    for ending in ["sleep 3; exit 1", "sleep 8"] {
+    for (rows, ending) in [(990, "sleep 3; exit 1"), (1010, "sleep 8")] {
         let shell = Shell::new(&format!("mkdir b; {BACKUP} --suffix csv -- seq -f %g,a 1000; ls b/*.csv > complete"));
-        let script = format!("(seq -f %g,a 990; {ending}) &");
+        let script = format!("(seq -f %g,a {rows}; {ending}) &");
         let text = shell.ok(&format!("{BACKUP} --stall-timeout 2 --suffix csv -- sh -c '{script}' 2>&1"));
         assert!(text.contains("left a background process"), "{text}");
         shell.ok("seq -f %g,a 1000 | cmp - $(cat complete)");
 
-        // The same content replaces both if the command has vouched for it.
+        // Even a smaller export replaces both if the command has vouched for it.
         shell.ok(&format!("{BACKUP} --suffix csv -- seq -f %g,a 990; test $(ls b/*.csv | wc -l) = 1"));
+    }
+}
+
+#[test]
+fn among_unchecked_exports_only_a_smaller_one_keeps_its_predecessor() {
+    let shell = Shell::new("mkdir b");
+    for (rows, archives) in [(1000, 1), (990, 2), (1010, 1)] {
+        shell.ok(&format!("{BACKUP} --suffix csv -- sh -c '(seq -f %g,a {rows}; sleep 3) &'"));
+        shell.ok(&format!("test $(ls b/*.csv | wc -l) = {archives}"));
     }
 }

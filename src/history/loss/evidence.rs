@@ -21,7 +21,7 @@ pub struct LossEvidence {
     databases: DatabaseStates,
     /// The size of the content before compression.
     content_bytes: u64,
-    /// Whether a process with an unknown exit code had the output open. Only the size can then show an early end.
+    /// Whether a process with an unknown exit code had the output open.
     has_unchecked_writer: bool,
 }
 
@@ -39,10 +39,8 @@ impl LossEvidence {
         if let Some(loss) = self.lost_database(earlier) {
             return Some(loss);
         }
-        if self.has_unchecked_writer && self.content_bytes < earlier.content_bytes {
-            return Some(
-                "the content is smaller, and a background process may have failed to write the rest".to_owned(),
-            );
+        if self.has_unchecked_writer && (!earlier.has_unchecked_writer || self.content_bytes < earlier.content_bytes) {
+            return Some("a background process may have failed to write its part".to_owned());
         }
         let too_many = "too many members are empty or damaged to compare them; if that is harmless, exclude them with \
             --skip-content";

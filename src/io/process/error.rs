@@ -60,7 +60,9 @@ impl CommandFailure {
             Self::Exit(_) => "fix the error and retry",
             Self::Signal(_) => "check `dmesg` for the out-of-memory killer",
             Self::TimedOut(_) => "check what it is waiting for, or allow more time",
-            Self::Unfinished => "end the script with `wait`, and redirect the output of any service that it starts",
+            Self::Unfinished => {
+                "let the script `wait` for each process by its ID, and redirect the output of any service that it starts"
+            }
             Self::Stopped => "run it again when ready",
             Self::Output(_) => "check the target (space, quota, disk, network) and retry",
             Self::Monitor(_) => "retry",

@@ -23,6 +23,7 @@ mod stderr;
 mod progress;
 mod error;
 mod path_state;
+mod writers;
 mod executables;
 mod logged;
 
@@ -45,6 +46,7 @@ use tracing::debug;
 
 use child::{ChildProcess, ProgramState};
 use stderr::StderrReader;
+use writers::is_written_by_group;
 
 const READ_BYTES: usize = 256 << 10;
 
@@ -243,10 +245,11 @@ fn report_and_check_stop(
     if stop.load(Ordering::Relaxed) { Err(CommandFailure::Stopped) } else { Ok(()) }
 }
 
-/// Whether some process may still add to the output. One that writes to a path, as in `pg_dump > FILE &`, only shows
-/// by its stderr.
+/// Whether some process may still add to the output. One that has yet to open the output path only shows by its stderr.
 fn is_output_open(command: &Command, process: &ChildProcess, stderr: Option<&StderrReader>) -> bool {
-    process.is_stdout_open() || (command.output.is_some() && stderr.is_some_and(StderrReader::has_writer))
+    let may_be_written =
+        |path| stderr.is_some_and(StderrReader::has_writer) || is_written_by_group(path, process.pid());
+    process.is_stdout_open() || command.output.as_deref().is_some_and(may_be_written)
 }
 
 /// The destination of the program's stdout, with the number of bytes written to it.
