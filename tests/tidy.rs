@@ -91,7 +91,7 @@ const RESTRICTED: &[(&str, &[&str])] = &[
             "backup/product_file.rs",
             "backup/level/source_tree.rs",
             "io/process/path_state.rs",
-            "io/process/writers.rs",
+            "io/process/leftovers.rs",
             "audit/rehearsals.rs",
             "audit/results/",
             "rehearse/",

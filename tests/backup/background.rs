@@ -15,9 +15,10 @@ fn late_output_is_part_of_the_backup() {
 
 #[test]
 fn a_path_is_only_read_after_its_writer_has_ended() {
-    for own_log in ["", "2> errors"] {
+    for (launcher, own_log) in [("", ""), ("", "2> errors"), ("timeout 60", "2> errors"), ("setsid", "2> errors")] {
         let shell = Shell::new("mkdir b");
-        let script = format!("({SLOW_EXPORT}) > a.csv {own_log} & until [ -s a.csv ]; do sleep 0.1; done");
+        let script =
+            format!("{launcher} sh -c \"{SLOW_EXPORT}\" > a.csv {own_log} & until [ -s a.csv ]; do sleep 0.1; done");
         shell.ok(&format!("{BACKUP} --path a.csv -- sh -c '{script}'"));
         shell.ok("seq -f %g,a 1000 | cmp - b/*.csv");
     }
@@ -65,5 +66,28 @@ fn among_unchecked_exports_only_a_smaller_one_keeps_its_predecessor() {
     for (rows, archives) in [(1000, 1), (990, 2), (1010, 1)] {
         shell.ok(&format!("{BACKUP} --suffix csv -- sh -c '(seq -f %g,a {rows}; sleep 3) &'"));
         shell.ok(&format!("test $(ls b/*.csv | wc -l) = {archives}"));
+    }
+}
+
+#[test]
+fn the_complete_backup_stays_if_a_background_writer_crashes_soon() {
+    for export in ["seq -f %g,a 990; sleep 1.7", "sleep 1; seq -f %g,a 990"] {
+        for (option, redirection) in [("--suffix csv", ""), ("--suffix csv", "| cat"), ("--path a.csv", "> a.csv")] {
+            let shell =
+                Shell::new(&format!("mkdir b; {BACKUP} --suffix csv -- seq -f %g,a 1000; ls b/*.csv > complete"));
+            let text = shell.ok(&format!("{BACKUP} {option} -- sh -c '({export}; exit 1) {redirection} &' 2>&1"));
+            assert!(text.contains("left a background process"), "{export} {redirection}: {text}");
+            shell.ok("seq -f %g,a 1000 | cmp - $(cat complete)");
+        }
+    }
+}
+
+#[test]
+fn filters_and_terminated_helpers_cause_no_warning() {
+    for setup in ["exec > >(sort -n)", "exec 2> >(tee log >&2)", "sleep 60 & trap \"kill $!\" EXIT"] {
+        let shell = Shell::new("mkdir b");
+        let text = shell.ok(&format!("{BACKUP} --suffix csv -- bash -c '{setup}; sleep 0.5; seq -f %g,a 1000' 2>&1"));
+        assert!(!text.contains("left a background process"), "{setup}: {text}");
+        shell.ok("seq -f %g,a 1000 | cmp - b/*.csv");
     }
 }

@@ -5,7 +5,7 @@
 
 use std::ffi::OsStr;
 use std::io::{self, Read as _, Write as _};
-use std::os::fd::OwnedFd;
+use std::os::fd::{AsFd, OwnedFd};
 use std::os::unix::ffi::OsStrExt as _;
 use std::os::unix::process::{CommandExt as _, ExitStatusExt as _};
 use std::path::Path;
@@ -136,7 +136,12 @@ impl ChildProcess {
         self.child.stderr.take()
     }
 
-    /// Returns whether any process may still hold the write end of stdout.
+    /// Returns whether any process may still write to stdout.
+    pub(super) fn has_stdout_writer(&self) -> bool {
+        self.stdout.as_ref().is_some_and(pipe_has_writer)
+    }
+
+    /// Returns whether the end of stdout has yet to be read.
     pub(super) fn is_stdout_open(&self) -> bool {
         self.stdout.is_some()
     }
@@ -288,6 +293,12 @@ impl Drop for ChildProcess {
     fn drop(&mut self) {
         self.terminate();
     }
+}
+
+pub(super) fn pipe_has_writer(pipe: impl AsFd) -> bool {
+    let mut fds = [PollFd::new(&pipe, PollFlags::IN)];
+    let polled = poll(&mut fds, Some(&Timespec::default()));
+    polled.is_err() || !fds[0].revents().contains(PollFlags::HUP)
 }
 
 fn is_existing_path(program: &OsStr) -> bool {

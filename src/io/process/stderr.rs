@@ -16,6 +16,7 @@ use rustix::event::{PollFd, PollFlags, Timespec, poll};
 use veritar_core::escaped_short;
 use zeroize::Zeroizing;
 
+use super::child::pipe_has_writer;
 use super::redact::Redactor;
 
 /// The number of bytes from the end of stderr that are kept.
@@ -82,9 +83,7 @@ impl StderrReader {
 
     /// Returns whether any process may still write to stderr.
     pub(super) fn has_writer(&self) -> bool {
-        let mut fds = [PollFd::new(&self.pipe, PollFlags::IN)];
-        let polled = poll(&mut fds, Some(&Timespec::default()));
-        polled.is_err() || !fds[0].revents().contains(PollFlags::HUP)
+        pipe_has_writer(&self.pipe)
     }
 
     /// Reads what is in the pipe by now, and returns the tail of all output.
