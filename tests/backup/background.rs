@@ -39,7 +39,7 @@ fn a_writer_that_does_not_end_fails_the_backup() {
 fn a_service_keeps_running_and_only_causes_a_warning_if_it_holds_the_output() {
     for (redirection, is_warned) in [("", true), (">/dev/null 2>&1", false)] {
         let shell = Shell::new("mkdir b");
-        let script = format!("seq -f %g,a 1000; sleep 60 {redirection} & echo $! > service");
+        let script = format!("seq -f %g,a 1000; (sleep 60; echo up) {redirection} & echo $! > service");
         let text = shell.ok(&format!("{BACKUP} --stall-timeout 2 --suffix csv -- sh -c '{script}' 2>&1"));
         assert_eq!(text.contains("left a background process"), is_warned, "{text}");
         shell.ok("grep sleeping /proc/$(cat service)/status; kill $(cat service)");
@@ -48,7 +48,7 @@ fn a_service_keeps_running_and_only_causes_a_warning_if_it_holds_the_output() {
 
 #[test]
 fn the_complete_backup_stays_if_a_background_writer_crashes_or_hangs() {
-    for (rows, ending) in [(990, "sleep 3; exit 1"), (1010, "sleep 8")] {
+    for (rows, ending) in [(990, "sleep 3; exit 1"), (1010, "sleep 8; echo 1,a")] {
         let shell = Shell::new(&format!("mkdir b; {BACKUP} --suffix csv -- seq -f %g,a 1000; ls b/*.csv > complete"));
         let script = format!("(seq -f %g,a {rows}; {ending}) &");
         let text = shell.ok(&format!("{BACKUP} --stall-timeout 2 --suffix csv -- sh -c '{script}' 2>&1"));
@@ -64,7 +64,7 @@ fn the_complete_backup_stays_if_a_background_writer_crashes_or_hangs() {
 fn among_unchecked_exports_only_a_smaller_one_keeps_its_predecessor() {
     let shell = Shell::new("mkdir b");
     for (rows, archives) in [(1000, 1), (990, 2), (1010, 1)] {
-        shell.ok(&format!("{BACKUP} --suffix csv -- sh -c '(seq -f %g,a {rows}; sleep 3) &'"));
+        shell.ok(&format!("{BACKUP} --suffix csv -- sh -c '(seq -f %g,a {rows}; sleep 3; exit 0) &'"));
         shell.ok(&format!("test $(ls b/*.csv | wc -l) = {archives}"));
     }
 }
@@ -84,10 +84,21 @@ fn the_complete_backup_stays_if_a_background_writer_crashes_soon() {
 
 #[test]
 fn filters_and_terminated_helpers_cause_no_warning() {
-    for setup in ["exec > >(sort -n)", "exec 2> >(tee log >&2)", "sleep 60 & trap \"kill $!\" EXIT"] {
+    for setup in ["exec > >(sort -n)", "exec 2> >(tee log >&2)", "(sleep 60; echo slow) & trap \"kill $!\" EXIT"] {
         let shell = Shell::new("mkdir b");
         let text = shell.ok(&format!("{BACKUP} --suffix csv -- bash -c '{setup}; sleep 0.5; seq -f %g,a 1000' 2>&1"));
         assert!(!text.contains("left a background process"), "{setup}: {text}");
         shell.ok("seq -f %g,a 1000 | cmp - b/*.csv");
+    }
+}
+
+#[test]
+fn an_export_in_a_pipeline_is_not_taken_for_a_filter() {
+    for script in ["echo query | sh dump &", "timeout 9 sh dump | cat &", "setsid -f sh dump > >(cat);"] {
+        let shell = Shell::new("mkdir b; echo 'seq -f %g,a 990; sleep 1.9; exit 1' > dump");
+        // The test may have inherited an ignored SIGQUIT.
+        let backup = format!("env --default-signal {BACKUP} --suffix csv");
+        let text = shell.ok(&format!("{backup} -- bash -c '{script} sleep 0.2' 2>&1"));
+        assert!(text.contains("left a background process"), "{script}: {text}");
     }
 }

@@ -5,7 +5,7 @@
 
 use std::ffi::OsStr;
 use std::io::{self, Read as _, Write as _};
-use std::os::fd::{AsFd, OwnedFd};
+use std::os::fd::{AsFd, AsRawFd, OwnedFd};
 use std::os::unix::ffi::OsStrExt as _;
 use std::os::unix::process::{CommandExt as _, ExitStatusExt as _};
 use std::path::Path;
@@ -21,6 +21,7 @@ use zeroize::Zeroizing;
 
 use super::command::{Command, EnvValue};
 use super::error::{CommandFailure, ExitStatus};
+use super::leftovers::Leftovers;
 use super::watchdog::Watchdog;
 
 /// The longest wait before the stop flag and the exit of the program are checked again.
@@ -134,6 +135,11 @@ impl ChildProcess {
 
     pub(super) fn take_stderr(&mut self) -> Option<ChildStderr> {
         self.child.stderr.take()
+    }
+
+    /// Finds the processes that the program has left behind. It must not be reaped yet.
+    pub(super) fn leftovers(&self) -> Leftovers {
+        Leftovers::of(self.pid(), self.stdout.as_ref().map(AsRawFd::as_raw_fd))
     }
 
     /// Returns whether any process may still write to stdout.

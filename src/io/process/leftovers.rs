@@ -3,13 +3,19 @@
 //! Errors are skipped, because a process can end at any time. Only root sees the files of another user's processes.
 
 use std::fs::{self, DirEntry};
-use std::os::unix::fs::FileTypeExt as _;
+use std::os::fd::RawFd;
 use std::path::{Path, PathBuf};
 
 /// The positions in `/proc/PID/stat`, counted from the field after the name; see proc_pid_stat(5).
 const GROUP_FIELD: usize = 2;
 const SESSION_FIELD: usize = 3;
+const FLAGS_FIELD: usize = 6;
 const START_FIELD: usize = 19;
+const IGNORED_SIGNALS_FIELD: usize = 30;
+
+/// The kernel's `PF_EXITING`, which is set before a process loses its files.
+const EXITING_FLAG: u64 = 4;
+const SIGQUIT_BIT: u64 = 1 << (libc::SIGQUIT - 1);
 
 /// Says which of the processes that are younger than a program count as its own.
 #[derive(Clone, Copy, PartialEq, Eq)]
@@ -30,12 +36,37 @@ pub(super) fn is_written(path: &Path, program: u32, scope: Scope) -> bool {
         .any(|process| process.writes(&path))
 }
 
-/// Whether `group` has running processes, and all of them read from a pipe, as in `> >(gzip)`. A shell connects a
-/// command that ends with `&` to `/dev/null` instead.
-pub(super) fn has_only_filters(group: u32) -> bool {
-    let members = processes().filter(|process| process.group == group);
-    let inputs: Vec<_> = members.filter_map(|process| fs::metadata(process.descriptors().join("0")).ok()).collect();
-    !inputs.is_empty() && inputs.iter().all(|input| input.file_type().is_fifo())
+/// The running processes in the group of a program, and others that write to their stdin or to the program's stdout.
+pub(super) struct Leftovers(Vec<Process>);
+
+impl Leftovers {
+    pub(super) fn of(program: u32, stdout: Option<RawFd>) -> Self {
+        let Some(program) = Process::read(program) else { return Self(Vec::new()) };
+        let running = processes().filter(|process| process.is_running && process.is_younger_than(&program));
+        let (mut found, others): (Vec<_>, Vec<_>) = running.partition(|process| process.group == program.id);
+
+        let mut pipes: Vec<PathBuf> = found.iter().filter_map(|process| process.stdin_pipe.clone()).collect();
+        pipes.extend(stdout.and_then(|stdout| pipe_at(std::process::id(), stdout)));
+        found.extend(others.into_iter().filter(|process| pipes.iter().any(|pipe| process.writes(pipe))));
+        Self(found)
+    }
+
+    /// Whether they only pass on what the program has written, as in `> >(gzip)`.
+    pub(super) fn are_filters(&self) -> bool {
+        // A shell lets a command that ends with `&` ignore SIGQUIT. That says nothing if veritar itself ignores it.
+        let is_inherited = Process::read(std::process::id()).is_some_and(|veritar| veritar.ignores_quit);
+        self.all(|process| process.stdin_pipe.is_some() && (is_inherited || !process.ignores_quit))
+    }
+
+    /// Whether only `sleep` is left, as after a script has killed its heartbeat or its timer.
+    pub(super) fn are_idle(&self) -> bool {
+        self.all(|process| process.name == "sleep")
+    }
+
+    /// Nothing is known about processes that were not found.
+    fn all(&self, condition: impl Fn(&Process) -> bool) -> bool {
+        !self.0.is_empty() && self.0.iter().all(condition)
+    }
 }
 
 struct Process {
@@ -43,19 +74,30 @@ struct Process {
     group: u32,
     session: u32,
     start_ticks: u64,
+    name: String,
+    is_running: bool,
+    ignores_quit: bool,
+    stdin_pipe: Option<PathBuf>,
 }
 
 impl Process {
     fn read(id: u32) -> Option<Self> {
+        // This comes first, so that a process that ends meanwhile does not seem to run without a pipe.
+        let stdin_pipe = pipe_at(id, libc::STDIN_FILENO);
         let line = fs::read(format!("/proc/{id}/stat")).ok()?;
         let line = String::from_utf8_lossy(&line);
-        let (_, after_name) = line.rsplit_once(')')?;
+        let (_, after_id) = line.split_once('(')?;
+        let (name, after_name) = after_id.rsplit_once(')')?;
         let field = |index| after_name.split_whitespace().nth(index);
         Some(Self {
             id,
             group: field(GROUP_FIELD)?.parse().ok()?,
             session: field(SESSION_FIELD)?.parse().ok()?,
             start_ticks: field(START_FIELD)?.parse().ok()?,
+            name: name.to_owned(),
+            is_running: field(FLAGS_FIELD)?.parse::<u64>().ok()? & EXITING_FLAG == 0,
+            ignores_quit: field(IGNORED_SIGNALS_FIELD)?.parse::<u64>().ok()? & SIGQUIT_BIT != 0,
+            stdin_pipe,
         })
     }
 
@@ -74,6 +116,12 @@ impl Process {
             is_writable && fs::read_link(descriptor.path()).is_ok_and(|file| file.starts_with(path))
         })
     }
+}
+
+/// Returns the name that both ends of a pipe have in `/proc`, or `None` if the descriptor is not a pipe.
+fn pipe_at(process: u32, descriptor: RawFd) -> Option<PathBuf> {
+    let name = fs::read_link(format!("/proc/{process}/fd/{descriptor}")).ok()?;
+    name.to_str()?.starts_with("pipe:").then_some(name)
 }
 
 fn processes() -> impl Iterator<Item = Process> {

@@ -59,11 +59,12 @@ impl OutputReader<'_> {
 
     /// Whether some process may still add to the output. One that has yet to open the path only shows by its stderr.
     pub(super) fn has_writer(&self) -> bool {
-        let may_be_written = |path| {
-            self.stderr.is_some_and(StderrReader::has_writer)
-                || leftovers::is_written(path, self.process.pid(), self.scope)
-        };
-        self.process.has_stdout_writer() || self.command.output.as_deref().is_some_and(may_be_written)
+        let may_open_path = self.command.output.is_some() && self.stderr.is_some_and(StderrReader::has_writer);
+        self.process.has_stdout_writer() || may_open_path || self.is_path_written()
+    }
+
+    fn is_path_written(&self) -> bool {
+        self.command.output.as_deref().is_some_and(|path| leftovers::is_written(path, self.process.pid(), self.scope))
     }
 
     fn read_until_exit(&mut self) -> Result<(), CommandFailure> {
@@ -97,12 +98,13 @@ impl OutputReader<'_> {
     /// Copies the rest of the output after the program's exit, including that of its background processes.
     fn read_background(&mut self) -> Result<Writers, CommandFailure> {
         // In this order, the last bytes of a filter that has just ended do not count as late.
-        let has_only_filters = leftovers::has_only_filters(self.process.pid());
+        let has_only_filters = self.process.leftovers().are_filters();
         let extent_at_exit = self.extent()?;
         self.read_buffered()?;
 
         let has_ended = self.read_while_open(if has_only_filters { LINGER } else { SHUTDOWN })?;
-        if has_ended {
+        if has_ended || (self.process.leftovers().are_idle() && !self.is_path_written()) {
+            self.read_buffered()?;
             let is_covered = has_only_filters || self.extent()? == extent_at_exit;
             return Ok(if is_covered { Writers::Checked } else { Writers::Unchecked });
         }
@@ -120,7 +122,7 @@ impl OutputReader<'_> {
         Ok(Writers::Unchecked)
     }
 
-    /// Copies stdout for at most `limit`, and returns whether the output has ended.
+    /// Copies stdout for at most `limit`, and returns whether all writers have closed the output.
     fn read_while_open(&mut self, limit: Duration) -> Result<bool, CommandFailure> {
         let started = Instant::now();
         while self.has_writer() {
@@ -131,7 +133,6 @@ impl OutputReader<'_> {
             }
             self.copy(time_left, ProgramState::Exited)?;
         }
-        self.read_buffered()?;
         Ok(true)
     }
 
