@@ -20,9 +20,9 @@ const SIGQUIT_BIT: u64 = 1 << (libc::SIGQUIT - 1);
 /// Says which of the processes that are younger than a program count as its own.
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub(super) enum Scope {
-    /// Those in its session. This leaves out a server that happens to write the same path.
+    /// Only processes in the program's session count, so a server that happens to write the same path does not.
     Session,
-    /// All of them, which includes those that `setsid` or a service manager has started.
+    /// All processes count, including those that `setsid` or a service manager has started.
     Machine,
 }
 
