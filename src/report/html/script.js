@@ -427,9 +427,11 @@ function advice(allGroups) {
   // Series that do not count come last, so the other groups keep their positions.
   const groups = allGroups.filter((group) => !group.isUncounted);
   const timesOf = (parts) => parts.map((part) => part.time).filter((time) => time !== undefined);
+  // A chain restores the state of its newest archive, but a cluster is only as recent as its oldest part.
+  const restoredTime = (group) => (group.isSeries ? Math.max : Math.min)(...timesOf(group.toRestore));
   const spare = groups.filter((group) => group.losses.length > 0 && timesOf(group.toRestore).length > 0).map((group) => element("li", {},
     element("strong", {}, `${group.title}: use `, element("span", { class: "name" }, group.toRestore.map((each) => each.name).filter(Boolean).join(", "))),
-    `The backups are from ${minute(Math.max(...timesOf(group.toRestore)))}. This loses ${group.losses.join("; ")}. `,
+    `The backups are from ${minute(restoredTime(group))}. This loses ${group.losses.join("; ")}. `,
     ...lastCopies(group),
     element("a", { href: `#steps-${groups.indexOf(group)}` }, "How to restore it")));
   const findings = groupFindings(groups.flatMap((group) => group.findings));

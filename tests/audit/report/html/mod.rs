@@ -226,3 +226,24 @@ fn an_audit_begins_with_a_table_of_its_series() {
     let found = problems(&page, include_str!("series.js"));
     assert!(found.is_empty(), "{found:#?}");
 }
+
+#[test]
+fn an_incomplete_cluster_is_dated_by_its_oldest_part() {
+    if !program("chromium") {
+        return;
+    }
+    let folder = tempfile::tempdir().unwrap();
+    for name in ["swarm-2026-11-20T110400Z.tgz", "ucp-2026-11-20T111000Z.tgz", "dtr-2026-11-20T111500Z.tgz"] {
+        std::fs::copy(corpus().join("cluster").join(name), folder.path().join(name)).unwrap();
+    }
+    let output = veritar(folder.path(), &["audit", ".", "--report", "html=page.html"]);
+    assert_eq!(output.status.code(), Some(1), "{}", String::from_utf8_lossy(&output.stderr));
+
+    let checks = r#"addEventListener("load", async () => {
+      const advice = one(".steps").textContent;
+      check(advice.includes("The backups are from 2026-11-20 11:04"), advice);
+      await finish();
+    });"#;
+    let found = problems(&folder.path().join("page.html"), checks);
+    assert!(found.is_empty(), "{found:#?}");
+}
