@@ -16,7 +16,7 @@ use crate::cli::terminal::exit::{CliError, Exit};
 use crate::cli::terminal::output;
 
 const EXAMPLES: &str = "Examples:
-  # List the series in a directory
+  # List the series that `veritar backup` has written to a directory
   veritar series /backups
 
   # Protect an archive from deletion
