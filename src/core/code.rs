@@ -1676,6 +1676,10 @@ codes! {
         "a file changed while the backup read it",
         "The archive is intact, but may have a mixture of the old and the new content of that file.",
         "Back up a snapshot or a dump instead, or stop the program that writes the file. If the file does not matter, exclude it.";
+    AUDIT_UNCHECKED_WRITER = "audit/unchecked-writer", Incomplete, Warning, Fail,
+        "the backup command left a background process",
+        "veritar could not see the exit code of that process. If it was writing the backup and failed, data is missing although the archive is intact.",
+        "Check the data before you rely on this archive. Let the script wait for the process with `wait $!`. If it is a service, start it with `>/dev/null 2>&1`.";
     AUDIT_TWO_MACHINES = "audit/two-machines", Late, Warning, Fail,
         "two machines write to a series after one has replaced the other",
         "If the job still runs on the replaced machine, the restore steps may bring back outdated data.",

@@ -102,3 +102,43 @@ fn an_export_in_a_pipeline_is_not_taken_for_a_filter() {
         assert!(text.contains("left a background process"), "{script}: {text}");
     }
 }
+
+#[test]
+fn status_and_audit_warn_until_a_checked_backup_follows() {
+    let complete_backup = format!("{BACKUP} --suffix csv -- sh -c 'seq -f %g,a 1000'");
+    let shell = Shell::new(&format!("mkdir b; {complete_backup}"));
+    let complete = shell.ok("ls b | grep 'csv$'");
+    shell.ok(&format!("{BACKUP} --suffix csv -- sh -c '(seq -f %g,a 990; sleep 3; exit 1) &'"));
+    let truncated = shell.ok("cd b; grep -Lx 1000,a *.csv");
+    let warning = format!("{} may be incomplete", truncated.trim());
+
+    // The second audit with `--results` uses the stored verdicts.
+    for command in ["status b", "audit b --quiet", "audit b --results r", "audit b --results r"] {
+        let text = shell.ok(&format!("veritar {command}"));
+        assert!(text.contains(&warning) && text.contains(complete.trim()), "{command}: {text}");
+    }
+    assert_eq!(shell.run("veritar audit b --severity audit/unchecked-writer=error").0, 1);
+
+    let text = shell.ok(&format!("{complete_backup}; veritar status b; veritar audit b"));
+    assert!(!text.contains("may be incomplete"), "{text}");
+}
+
+#[test]
+fn an_audit_warns_about_an_unchecked_part_of_a_cluster() {
+    let shell = Shell::new("mkdir b");
+    shell.write("swarm.tgz", include_bytes!("../../corpus/good/swarm.tgz"));
+    shell.ok(&format!("{BACKUP} -- sh -c '(sleep 2; gzip -dc swarm.tgz; exit 1) &'"));
+    let text = shell.ok("veritar audit b");
+    assert!(text.contains("1 cluster") && text.contains("warning[audit/unchecked-writer]"), "{text}");
+}
+
+#[test]
+fn an_audit_warns_about_the_unchecked_base_of_an_increment() {
+    let shell = Shell::new("mkdir b data; seq 1000 > data/old");
+    let backup = format!("{BACKUP} --suffix tar -- sh -c '(sleep 2; tar -g snapshot -c data) & $WAIT'");
+    shell.ok(&backup);
+    let full = shell.ok("cd b; ls *.tar");
+    shell.ok(&format!("seq 10 > data/new; WAIT=wait {backup}"));
+    let text = shell.ok("veritar audit b");
+    assert!(text.contains(&format!("{} may be incomplete", full.trim())), "{text}");
+}

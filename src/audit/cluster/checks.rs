@@ -24,7 +24,7 @@ use crate::options::AuditOptions;
 use crate::part::{Part, PartStatus};
 use crate::readiness::Readiness;
 use crate::readiness::{MAX_REPEATED, repeated};
-use crate::record::{DATED_BY_CONTENT, decay_warning, has_decayed};
+use crate::record::{DATED_BY_CONTENT, decay_warning, has_decayed, unchecked_writer_warning};
 use crate::required::check_required;
 
 /// Errors with these codes mean that parts which passed individually do not fit together.
@@ -57,6 +57,7 @@ pub(crate) fn check_cluster(
         checks.check_status(part);
         checks.report_newer_failures(part, &candidates);
         checks.repeat_findings(part);
+        checks.findings.extend(checks.record(part).and_then(|record| unchecked_writer_warning(record, records)));
         checks.check_expectations(part, schedule.as_ref());
         checks.check_version(part);
         if let Some(message) = history.shrinkage(part) {

@@ -22,6 +22,9 @@ pub(super) struct JobStatus {
     /// The first files that changed while the last backup of a job read them.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub(super) changed_files: Vec<String>,
+    /// The last archive of each job, if a background process may have failed to write its part.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub(super) with_unchecked_writer: Vec<String>,
     /// Present if a run or an archive is missing from the chain of the last incremental backup.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub(super) chain_gap: Option<String>,
@@ -84,6 +87,9 @@ impl JobStatus {
 
     fn add_last_backup(&mut self, receipt: &Receipt) {
         self.changed_files.extend(receipt.changed_files.iter().map(|file| escaped_message(file)));
+        if receipt.has_unchecked_writer() {
+            self.with_unchecked_writer.push(escaped_short(receipt.archive.as_bytes()));
+        }
         self.kept_beyond_policy.extend_from_slice(&receipt.kept_beyond_policy);
         self.chain_gap = self.chain_gap.take().or(receipt.chain.as_ref().and_then(ChainPosition::describe_gap));
         let retention = receipt.facts.get(Receipt::RETENTION_FACT).map(|text| escaped_message(text));

@@ -440,6 +440,9 @@ pub struct ReceiptSummary {
     /// The first files that changed while they were read.
     #[serde(skip)]
     pub changed_files: Vec<String>,
+    /// Whether a background process may have failed to write its part of the archive.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub has_unchecked_writer: bool,
 }
 
 impl ReceiptSummary {

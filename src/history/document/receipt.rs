@@ -434,6 +434,11 @@ impl Receipt {
         self.verdict == Overall::Pass
     }
 
+    /// Whether a background process may have failed to write its part of the archive.
+    pub fn has_unchecked_writer(&self) -> bool {
+        self.ran.iter().any(|command| command.has_unchecked_writer)
+    }
+
     /// Whether an object lock was requested but has not been applied.
     pub fn is_unlocked(&self) -> bool {
         self.object_lock.as_ref().is_some_and(|lock| lock.until.is_none())
@@ -463,6 +468,7 @@ impl From<Receipt> for ReceiptSummary {
         let facts = receipt.origin();
         let (shrank_to, shrank_from) = receipt.shrinkage().unzip();
         let looks_incremental = receipt.looks_incremental();
+        let has_unchecked_writer = receipt.has_unchecked_writer();
         let Receipt { product, family, sequence, created, bytes, baseline, job, chain, changed_files, .. } = receipt;
         Self {
             product,
@@ -482,6 +488,7 @@ impl From<Receipt> for ReceiptSummary {
             job_run: job.map(|job| (job.id, job.runs)),
             chain: chain.map(Box::new),
             changed_files,
+            has_unchecked_writer,
         }
     }
 }

@@ -123,7 +123,7 @@ impl Receipt {
         }
         evidence.may_be_incomplete = signs.may_be_incomplete || evidence.databases.may_have_more_empty;
         evidence.content_bytes = self.content_bytes.unwrap_or(self.bytes);
-        evidence.has_unchecked_writer = self.ran.iter().any(|command| command.has_unchecked_writer);
+        evidence.has_unchecked_writer = self.has_unchecked_writer();
         evidence
     }
 }

@@ -29,6 +29,7 @@ use crate::observations::Observations;
 use crate::options::AuditOptions;
 use crate::readiness::Readiness;
 use crate::readiness::{MAX_REPEATED, repeated};
+use crate::record::unchecked_writer_warning;
 
 /// The newest archive, and the archives that it builds on, were read completely and have no damage.
 struct Intact;
@@ -89,6 +90,9 @@ pub(super) fn check_series(
     let chain: Vec<&Backup> = to_restore.iter().filter_map(|position| backups.get(*position)).collect();
     if let Some((loss, last)) = mounts::emptied_directory(&chain, records, censuses, &choices).zip(chain.last()) {
         checks.add(loss.finding(&last.name(), group.series_name()).with_severity(Severity::Error));
+    }
+    if let Some(warning) = chain.iter().find_map(|link| unchecked_writer_warning(checks.record(link)?, records)) {
+        checks.add(warning);
     }
     checks.suggest_increments();
     if evidence.is_some() {
