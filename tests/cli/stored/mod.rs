@@ -15,11 +15,16 @@ const SHELF: &str = "mkdir -p site/etc b; echo one > site/etc/app.yml; seq 900 >
     for night in 1 2; do tar -czf b/site-2030-01-0$night.tar.gz site; done
     echo other > site/etc/app.yml; tar -czf b/site-2030-01-03.tar.gz site";
 
+/// Whether a search prints this depends on the load of the machine.
+const SLOW_SEARCH_HINT: &str =
+    "note: with `--results DIRECTORY`, veritar remembers the members, and the next search is quick\n";
+
 /// Runs a command with and without the results in `r`, and checks that the answers are equal. Returns the number of
 /// archives for which it has used stored results.
 #[track_caller]
 fn ask(shell: &Shell, command: &str) -> usize {
-    let direct = shell.run(&format!("veritar {command}"));
+    let (direct_exit, direct_out, direct_errors) = shell.run(&format!("veritar {command}"));
+    let direct = (direct_exit, direct_out, direct_errors.replace(SLOW_SEARCH_HINT, ""));
     let (exit, out, errors) = shell.run(&format!("veritar {command} --results r"));
     let (notes, others): (Vec<&str>, Vec<&str>) = errors.split_inclusive('\n').partition(|line| line.starts_with(NOTE));
     assert_eq!((exit, out, others.concat()), direct, "{command}");
