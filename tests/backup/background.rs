@@ -127,9 +127,18 @@ fn status_and_audit_warn_until_a_checked_backup_follows() {
 fn an_audit_warns_about_an_unchecked_part_of_a_cluster() {
     let shell = Shell::new("mkdir b");
     shell.write("swarm.tgz", include_bytes!("../../corpus/good/swarm.tgz"));
-    shell.ok(&format!("{BACKUP} -- sh -c '(sleep 2; gzip -dc swarm.tgz; exit 1) &'"));
+    shell.ok(&format!("{BACKUP} --suffix tar -- sh -c '(sleep 2; gzip -dc swarm.tgz; exit 1) &'"));
     let text = shell.ok("veritar audit b");
     assert!(text.contains("1 cluster") && text.contains("warning[audit/unchecked-writer]"), "{text}");
+
+    // The warning stays if the restore falls back to this part, because the newest set is damaged.
+    let unchecked = shell.ok("cd b; ls *.tar");
+    shell.ok("sleep 2");
+    shell.ok("veritar backup command --name shop --to b --unencrypted --suffix tar -- sh -c 'gzip -dc swarm.tgz'");
+    shell.ok("truncate --size -2000 $(ls -t b/*.tar | head -n 1)");
+    let (exit, text, _) = shell.run("veritar audit b --max-distance 1s");
+    assert_eq!(exit, 1, "{text}");
+    assert!(text.contains(&format!("{} may be incomplete", unchecked.trim())), "{text}");
 }
 
 #[test]

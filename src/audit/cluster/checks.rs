@@ -57,7 +57,6 @@ pub(crate) fn check_cluster(
         checks.check_status(part);
         checks.report_newer_failures(part, &candidates);
         checks.repeat_findings(part);
-        checks.findings.extend(checks.record(part).and_then(|record| unchecked_writer_warning(record, records)));
         checks.check_expectations(part, schedule.as_ref());
         checks.check_version(part);
         if let Some(message) = history.shrinkage(part) {
@@ -78,9 +77,14 @@ pub(crate) fn check_cluster(
     let override_severity = |finding: Finding| {
         if Area::of(finding.code).is_about_several_backups() { options.severities.apply(finding) } else { finding }
     };
-    let findings: Vec<Finding> = checks.findings.into_iter().map(override_severity).collect();
-    let verdict = Readiness::of(&findings, options.fail_on_warning);
+    let mut findings: Vec<Finding> = checks.findings.into_iter().map(override_severity).collect();
     let RestoreChoice { earlier, to_restore } = choose_restore(&parts, &findings, &candidates, &kinds, records);
+
+    let offered_parts = parts.iter().chain(&to_restore).chain(earlier.iter().flatten());
+    let offered: BTreeSet<usize> = offered_parts.filter_map(|part| part.archive).collect();
+    let warnings = offered.into_iter().filter_map(|index| unchecked_writer_warning(records.get(index)?, records));
+    findings.extend(warnings.map(override_severity));
+    let verdict = Readiness::of(&findings, options.fail_on_warning);
 
     let mut archives = cluster.archives.clone();
     archives.sort_by_cached_key(|index| times.get(index).copied());
