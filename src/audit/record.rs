@@ -40,6 +40,12 @@ pub(crate) fn without_secret_names(mut record: ArchiveRecord) -> ArchiveRecord {
     record
 }
 
+/// Whether this is the warning that an increment needs earlier archives. The audit of a series checks the chain itself,
+/// so the warning does not count there, even with `--fail-on warning`.
+pub(crate) fn asks_for_chain(finding: &Finding) -> bool {
+    finding.code == code::TAR_INCREMENTAL.id && finding.severity == Severity::Warning
+}
+
 /// Whether an earlier audit or a recorded digest shows that the archive was damaged after it had been written.
 pub(crate) fn has_decayed(record: &ArchiveRecord) -> bool {
     record.last_intact.is_some() || record.findings.iter().any(|finding| finding.code == code::SOURCE_DIGEST.id)

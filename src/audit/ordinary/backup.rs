@@ -14,6 +14,7 @@ use super::grouping::{File, Group, Member};
 use super::levels::{self, Extent};
 use super::links;
 use crate::options::AuditOptions;
+use crate::record::asks_for_chain;
 
 /// One run of a backup job.
 #[derive(Debug)]
@@ -109,7 +110,8 @@ impl Condition {
 
         let with_severity = |severity| record.problems().filter(move |finding| finding.severity == severity);
         let errors = || with_severity(Severity::Error).filter(|finding| !doubts_only_completeness(finding));
-        let warning = with_severity(Severity::Warning).next();
+        let warnings = || with_severity(Severity::Warning);
+        let warning = warnings().find(|finding| !asks_for_chain(finding));
         let problem = |finding: Option<&Finding>| match finding {
             Some(finding) => Problem {
                 reason: format!("{} ({})", finding.summary(), finding.code),
@@ -120,7 +122,7 @@ impl Condition {
         };
 
         if record.verdict == Overall::Fail {
-            let mut problem = problem(errors().next().or(warning));
+            let mut problem = problem(errors().next().or(warning).or_else(|| warnings().next()));
             if let Some(advice) = record.findings.iter().find(|finding| finding.code == code::SOURCE_REPAIRABLE.id) {
                 problem.reason = format!("{}; {}", problem.reason, advice.message);
             }

@@ -39,6 +39,37 @@ fn a_chain_is_ready_only_if_it_restores_all_files() {
 }
 
 #[test]
+fn failing_on_warnings_accepts_only_a_whole_chain() {
+    let newest = "b/site-2030-01-04.tar";
+    // Only the digest in the results reveals this change.
+    let decay = format!(
+        "touch -r {newest} time; offset=$(grep -abx 8 {newest} | tail -n 1 | cut -d: -f1)
+        printf X | dd of={newest} bs=1 seek=$offset conv=notrunc status=none; touch -r time {newest}"
+    );
+    let mishaps = [
+        "rm b/site-full*".to_owned(),
+        "rm b/site-2030-01-02.tar".to_owned(),
+        format!("truncate --size 1500 {newest}"),
+        format!("echo more >> {newest}"),
+        decay,
+    ];
+    for mishap in mishaps {
+        let shell = chain("", &mut Random::new(0));
+        let strict = ["--fail-on warning --results r1", "--fail-on warning --allow-unknown --results r2"];
+        for options in strict {
+            let (exit, report) = audit(&shell, options);
+            assert_eq!(exit, 0, "{options}: {report:#}");
+        }
+        assert_eq!(audit(&shell, "--severity tar/incremental=error").0, 1);
+
+        shell.ok(&mishap);
+        for options in strict {
+            assert_ne!(audit(&shell, options).0, 0, "{mishap}: {options}");
+        }
+    }
+}
+
+#[test]
 fn severities_change_no_fact() {
     let shell = chain("", &mut Random::new(0));
     shell.ok("sha256sum data/{1..9} > SHA256SUMS; : > db.sql.gz; tar -cf b/lossy.tar SHA256SUMS data/{1..6} db.sql.gz");

@@ -29,7 +29,7 @@ use crate::observations::Observations;
 use crate::options::AuditOptions;
 use crate::readiness::Readiness;
 use crate::readiness::{MAX_REPEATED, repeated};
-use crate::record::unchecked_writer_warning;
+use crate::record::{asks_for_chain, unchecked_writer_warning};
 
 /// The newest archive, and the archives that it builds on, were read completely and have no damage.
 struct Intact;
@@ -512,8 +512,7 @@ impl<'a> Checks<'a> {
     fn repeat_warnings(&mut self, newest: &Backup, record: &ArchiveRecord) {
         let name = newest.name();
         let warnings = record.problems().filter(|finding| finding.severity == Severity::Warning);
-        // The audit has already checked what the warning about an incremental archive asks for.
-        let warnings = warnings.filter(|finding| finding.code != code::TAR_INCREMENTAL.id);
+        let warnings = warnings.filter(|finding| !asks_for_chain(finding));
         // Many warnings with one code must not hide another, because only that one may be alarming.
         let mut codes = BTreeSet::new();
         for (position, warning) in warnings.enumerate() {
