@@ -17,7 +17,8 @@ pub fn is_alarming(finding: &Finding, lowered: &[&Code]) -> bool {
     let is_about_job = finding.severity == Severity::Warning
         && Area::of(finding.code).is_about_several_backups()
         && finding.kind() != FindingKind::Advice;
-    (finding.warns_of_lost_data() || is_about_job) && !lowered.contains(&finding.code)
+    let is_skipped_probe = finding.severity == Severity::Warning && *finding.code == code::PROBE_NOT_RUN;
+    (finding.warns_of_lost_data() || is_about_job || is_skipped_probe) && !lowered.contains(&finding.code)
 }
 
 /// Whether a finding warns that the newest backup has lost data. An audit prints that on every run, while it repeats

@@ -24,6 +24,7 @@ use crate::receipts::{add_receipts, ended_and_deleted, ended_and_rejected, witho
 use crate::record::add_times;
 use crate::rehearsals::Rehearsals;
 use crate::results::{GoneBackups, Results};
+use crate::verification::doubting_vendor_check;
 
 /// The backups at the paths that the user has named.
 pub struct BackupCollection<'a> {
@@ -118,11 +119,12 @@ impl<'a> BackupCollection<'a> {
 
     /// Adds the record of the archive at this `position` among the found paths.
     pub fn add(&mut self, position: usize, record: ArchiveRecord) {
-        self.verified.insert(position, self.packed.pack(record));
+        self.verified.insert(position, self.packed.pack(doubting_vendor_check(record)));
     }
 
     /// Adds a record from a JSON report. If several reports cover an archive, the worst verdict is kept.
     pub fn add_reported(&mut self, record: ArchiveRecord) {
+        let record = doubting_vendor_check(record);
         let rank = |verdict| match verdict {
             Overall::Pass => 0,
             Overall::Inconclusive | Overall::Error => 1,

@@ -5,7 +5,7 @@ use std::sync::Arc;
 
 use veritar_history::SeriesTables;
 use veritar_io::ArchivePath;
-use veritar_verify::{PathFilter, SurveyRequest, VerifyOptions};
+use veritar_verify::{RequiredPattern, SurveyRequest, VerifyOptions};
 
 use crate::error::AuditError;
 
@@ -13,7 +13,7 @@ use crate::error::AuditError;
 #[derive(Default)]
 pub struct StatedChecks {
     tables: Arc<SeriesTables>,
-    filters: BTreeMap<String, Arc<PathFilter>>,
+    filters: BTreeMap<String, RequiredPattern>,
 }
 
 impl StatedChecks {
@@ -26,10 +26,10 @@ impl StatedChecks {
         for table in tables.iter() {
             for pattern in &table.required {
                 if !filters.contains_key(pattern) {
-                    let filter = PathFilter::new(std::slice::from_ref(pattern), &[]).map_err(|invalid| {
+                    let filter = RequiredPattern::new(pattern).map_err(|invalid| {
                         AuditError::Usage(format!("`require` of the series {}: {invalid}", table.name))
                     })?;
-                    filters.insert(pattern.clone(), Arc::new(filter));
+                    filters.insert(pattern.clone(), filter);
                 }
             }
         }
@@ -45,8 +45,7 @@ impl StatedChecks {
     pub fn apply(&self, archive: &ArchivePath, options: &mut VerifyOptions, survey: &mut SurveyRequest) {
         let Some(table) = self.tables.of(&archive.name()) else { return };
         options.severities = options.severities.with(&table.severities);
-        survey.recorded =
-            table.required.iter().map(|pattern| (pattern.clone(), Arc::clone(&self.filters[pattern]))).collect();
+        survey.recorded = table.required.iter().map(|pattern| self.filters[pattern].clone()).collect();
         if !table.required.is_empty() {
             // The profile shows which archives are increments.
             survey.profile.get_or_insert_default();

@@ -2,6 +2,7 @@
 
 use std::time::Duration;
 
+use veritar_core::{Finding, Location, code};
 use veritar_history::cluster::AuditedArchive as _;
 use veritar_history::document::{ArchiveRecord, Overall, Unverified};
 use veritar_io::{ArchivePath, is_in_cold_storage};
@@ -42,6 +43,19 @@ pub fn record_attempt(
 fn fails_only_as_increment(record: &ArchiveRecord) -> bool {
     let has_only_that_warning = record.findings.iter().any(asks_for_chain) && record.problems().all(asks_for_chain);
     record.verdict == Overall::Fail && has_only_that_warning && record.part().is_none()
+}
+
+/// Makes an archive inconclusive if it has passed only the vendor's check, so that no restore uses it.
+pub(crate) fn doubting_vendor_check(mut record: ArchiveRecord) -> ArchiveRecord {
+    let has_only_vendor_check = record.facts.as_ref().is_some_and(|facts| facts.has_only_vendor_check);
+    if has_only_vendor_check && !record.has_problem(&code::RULES_ONLY_VENDOR_CHECK) {
+        let message = "the archive had only the vendor's check";
+        record.findings.push((&Finding::new(&code::RULES_ONLY_VENDOR_CHECK, Location::whole(), message)).into());
+        if record.verdict == Overall::Pass {
+            record.verdict = Overall::Inconclusive;
+        }
+    }
+    record
 }
 
 /// Whether a later run may get a result for this archive, which could change the verdict of the audit.

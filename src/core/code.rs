@@ -884,6 +884,10 @@ codes! {
         "no rule set of the named product recognises the layout",
         "A name such as `ucp` selects the rules for the version that wrote the archive. This archive looks like no known version, and the rules that all versions share cannot show that it is complete.",
         "Run `veritar list` to see whether this is the right file. For a new version of the product, write a rule file that extends the named rule set.";
+    RULES_ONLY_VENDOR_CHECK = "rules/only-vendor-check", Unchecked, Error, Inconclusive,
+        "archive had only the vendor's check",
+        "The vendor's check looks at names and counts. It cannot show that a cluster can be restored.",
+        "Verify the archive with the built-in rules, which are the default. If one of them is wrong for your site, lower its finding with `--severity`.";
     RULES_IDLE = "rules/nothing-applied", Unchecked, Error, Inconclusive,
         "no rule of the rule set matched anything",
         "Every rule in the set is optional, and no rule matched a member of this archive. The rule set therefore checked nothing.",
@@ -900,6 +904,14 @@ codes! {
         "backup is in a subdirectory of the archive",
         "The product expects the files of the backup at the top level of the archive. It will not find them in a subdirectory.",
         "Pack the content of the directory instead of the directory itself: `tar -C DIRECTORY -cf FILE .`.";
+    RULE_PARENT_DIRECTORY = "rule/parent-directory", Flawed, Warning, Fail,
+        "backup was packed with its parent directory",
+        "UCP and DTR expect the files of a backup at the top of the archive, so it must be repacked for a restore.",
+        "The steps of `veritar audit` repack it. In future, pack the content of the directory instead of the directory itself, or accept this layout with `--severity rule/parent-directory=info`.";
+    RULE_EMPTY = "rule/empty", Incomplete, Warning, Fail,
+        "required member has no content",
+        "The rule is met only by empty files, empty directories, or links whose targets are not in the archive. A restore gets no data from those.",
+        "Check what the backup job packs. If the member is meant to be empty, add `with-content = false` to the rule.";
     RULE_TOO_MANY = "rule/too-many", Flawed, Error, Fail,
         "more members than the rule allows",
         "The archive may contain unexpected files, or two backups instead of one.",
@@ -941,6 +953,10 @@ codes! {
         "content of a hard link was not checked under this name",
         "If a file has two names, tar stores its content under the first name only. The second name becomes a hard link without content. A rule asks for a check of the second name. veritar could not run that check, because no content is stored under the second name. Only the rules for the first name were applied to the content, and they may check something else.",
         "Create the backup with `tar --hard-dereference`, which stores the content under each name. If you expect hard links in this backup, use `--severity probe/hard-link=warning`.";
+    PROBE_NOT_RUN = "probe/not-run", Unchecked, Error, Inconclusive,
+        "probe of a rule could not run",
+        "A rule asks for a check of the member's content, but veritar could not get at that content. For a symbolic link or a directory, this is only a warning.",
+        "For an encrypted member, give its passphrase or key. For a link or a directory, let a rule probe the files that it leads to. To do without the check, use `--severity probe/not-run=info`.";
     PROBE_TOO_LARGE = "probe/too-large", Unchecked, Error, Inconclusive,
         "member is too large to check its content",
         "The member exceeds a size limit, so its content was not checked.",
@@ -1000,7 +1016,7 @@ codes! {
     RAFT_NOT_AUTHENTIC = "raft/not-authentic", Damaged, Error, Fail,
         "Raft data cannot be decrypted with the node's key",
         "Either the encrypted data was changed, or the key file does not belong to this log. For example, the key file may have been copied from another node, or at another time. Docker will refuse to start.",
-        "Do not restore this backup. Run the backup again with Docker stopped.";
+        "Use another backup, or run the backup again with Docker stopped.";
     SWARM_KEY_DAMAGED = "swarm/key-damaged", Damaged, Error, Fail,
         "Swarm node key file is damaged",
         "This file contains the node's identity and the only copy of the key that decrypts the Raft log. Nothing in the backup can be decrypted without this file.",

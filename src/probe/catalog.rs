@@ -47,6 +47,35 @@ pub const PROBES: &[&ProbeKind] = &[
     &text::KIND,
 ];
 
+/// Whether a user's rule shows this probe the content inside any compression and encryption. The other probes describe
+/// the stored bytes, or files whose form a product prescribes.
+pub fn reads_decoded_content(probe: &ProbeKind) -> bool {
+    const DECODED: [&ProbeKind; 15] = [
+        &archive::KIND,
+        &bbolt::KIND,
+        &pki::CERTIFICATE,
+        &checksums::KIND,
+        &docker_inspect::KIND,
+        &etcd_snapshot::KIND,
+        &git_bundle::KIND,
+        &json::KIND,
+        &postgres::CUSTOM_DUMP,
+        &postgres::ROWS,
+        &pki::PRIVATE_KEY,
+        &redis::KIND,
+        &sql_dump::KIND,
+        &sqlite::KIND,
+        &text::KIND,
+    ];
+    DECODED.contains(&probe)
+}
+
+/// Whether a probe checks nothing unless its member is a file. The others derive evidence from the paths of links and
+/// directories, or only report facts.
+pub fn needs_file(probe: &ProbeKind) -> bool {
+    ![&digest::KIND, &image::LAYER, &registry::LINK, &secrets::KIND].contains(&probe)
+}
+
 /// Finds a kind of probe by its name.
 pub fn find_probe(name: &str) -> Option<&'static ProbeKind> {
     PROBES.iter().copied().find(|kind| kind.name == name)

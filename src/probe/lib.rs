@@ -64,6 +64,7 @@ mod image;
 mod json;
 mod kind;
 mod mydumper;
+mod own_digest;
 mod pki;
 mod postgres;
 mod protobuf;
@@ -82,7 +83,7 @@ mod swarm_state;
 mod text;
 
 pub use by_content::{EMPTY_FACT, damage_probe, database_log_probe, finds_all_damage, is_image_part, means_no_data};
-pub use catalog::{PROBES, find_probe};
+pub use catalog::{PROBES, find_probe, needs_file, reads_decoded_content};
 pub use checksums::{
     ArchiveFiles, BackupPart, ChecksumComparison, ChecksumReport, EarlyFile, FileRow, IncidentalLists, UnhashedFile,
     is_named_like_list, member_probe,
@@ -92,6 +93,7 @@ pub use content_results::{CheckedContent, ContentResults, FaultyMember};
 pub use duplicity::{BackupTime as DuplicityTime, FileRole as DuplicityRole, SetFile as DuplicityFile};
 pub use evidence::{ComparedFault, Evidence, MemberEvidence};
 pub use kind::{DecodedContent, DigestScope, Probe, ProbeInput, ProbeKind, ProbeSettings};
+pub use own_digest::with_own_digest;
 pub use pki::{Certificate, check_directories, check_issued};
 pub use postgres::DumpVersions;
 pub use postgres::has_rows;

@@ -52,6 +52,9 @@ pub(super) fn rehearse(
     context: &mut RehearsalContext<'_>,
     rehearsal: &mut Rehearsal,
 ) -> Result<(), Failure> {
+    if archive.outcome.rules.iter().any(|rules| rules.root.as_ref().is_some_and(|root| !root.is_empty())) {
+        return Err(not_possible("UCP cannot read a backup in a parent directory; repack it first".to_owned()));
+    }
     let options = context.options;
     let package = "package docker.io, docker-ce or moby-engine";
     let missing = missing_for_sandbox(&["dockerd", "docker", "containerd", "runc"].map(|name| (name, package)));

@@ -60,6 +60,7 @@ mod summary;
 mod terminal;
 mod text;
 mod text_detection;
+mod vendor;
 mod workflow_commands;
 
 pub use archive_report::{ArchiveReport, empty_directory};

@@ -18,6 +18,7 @@ use crate::text::{
     self, count_problems, deciding_finding, doubting_warning, lacks_only_rules, location, subject, verdict_reason,
     write_finding_at, write_report,
 };
+use crate::vendor::write_vendor_check;
 
 /// The most findings that are explained for one archive, in addition to the one that decided the verdict.
 const MAX_FINDINGS: usize = 9;
@@ -60,7 +61,8 @@ pub fn write_archive_lines(out: &mut dyn TextWriter, report: &ArchiveReport, ver
     {
         write_finding_at(out, warning, &location(warning, outcome))?;
     }
-    write_repair_advice(out, outcome, deciding)
+    write_repair_advice(out, outcome, deciding)?;
+    write_vendor_check(out, outcome)
 }
 
 /// Writes the other findings that have the same severity as the `deciding` one, up to [`MAX_FINDINGS`].

@@ -24,6 +24,7 @@ use crate::prose::TextWriter;
 use crate::row::{row_label, write_row};
 use crate::summary::Summary;
 use crate::terminal::{is_short, missing_authentication, write_short_report};
+use crate::vendor::{vendor_result, write_vendor_command};
 
 /// The style of errors and failures.
 pub const RED: Style = AnsiColor::Red.on_default().bold();
@@ -117,6 +118,7 @@ pub(crate) fn write_report(out: &mut dyn TextWriter, report: &ArchiveReport, ver
         return Ok(());
     }
     write_coverage(out, outcome, verbose)?;
+    write_vendor_command(out, outcome)?;
     out.headline(&subject, &verdict_reason(outcome))
 }
 
@@ -374,6 +376,12 @@ fn write_applied_rules(out: &mut dyn TextWriter, outcome: &Verification) -> io::
         let _ = write!(value, ": {}", escaped_message(&applied.why));
         out.prose(&row_label("rules"), &value)?;
     }
+    for rules in &outcome.contents.unapplied_rules {
+        out.prose(&row_label("skipped"), &escaped_message(rules))?;
+    }
+    if let Some(result) = vendor_result(outcome) {
+        out.prose(&row_label("vendor"), &result)?;
+    }
     Ok(())
 }
 
@@ -381,7 +389,7 @@ fn write_applied_rules(out: &mut dyn TextWriter, outcome: &Verification) -> io::
 /// compare it with, and no rules for its content. A checksum list that has revealed a changed file also counts.
 pub(crate) fn has_no_checksums(outcome: &Verification) -> bool {
     let is_tar = outcome.packaging().container == Some(Container::Tar);
-    let has_content_rules = outcome.rules.iter().any(|applied| applied.id != ARCHIVE_ONLY);
+    let has_content_rules = outcome.rules.iter().any(|applied| applied.has_product_rules || applied.compares_checksums);
     let has_found_change = outcome
         .findings
         .iter()

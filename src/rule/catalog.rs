@@ -17,6 +17,9 @@ pub const RULE_SCHEMA: &str = include_str!("rules/schema.json");
 /// The identifier of the rule set that checks the structure of an archive but requires no particular members.
 pub const ARCHIVE_ONLY: &str = "none";
 
+/// The rule sets with the checks from the vendor's manual. A report names the first one that an archive meets.
+pub(crate) const VENDOR_CHECKS: [&str; 3] = ["vendor-ucp", "vendor-dtr", "vendor-dtr-images"];
+
 macro_rules! files {
     ($($id:literal,)*) => { &[$((concat!($id, ".toml"), include_str!(concat!("rules/", $id, ".toml")))),*] };
 }
@@ -28,7 +31,8 @@ pub const BUILT_IN_FILES: &[(&str, &str)] = files! {
     "home-assistant-protected", "home-assistant", "k0s", "k3s-snapshots", "k3s", "mke-4", "msr-3", "msr-4-velero", "msr-4", "mydumper", "none",
     "oci-layout", "openshift-resources", "openshift", "pgbackrest", "postgres-custom", "postgres-data", "postgres-dump",
     "postgres-part", "postgres", "redis", "registry", "skopeo-dir", "sql-dump", "sqlite", "swarm-legacy", "swarm-node", "swarm-worker",
-    "swarm", "ucp-1.1", "ucp-2.0", "ucp-2.1", "ucp-3.0", "ucp-3.2", "ucp-volumes", "ucp", "velero",
+    "swarm", "ucp-1.1", "ucp-2.0", "ucp-2.1", "ucp-3.0", "ucp-3.2", "ucp-unknown", "ucp-volumes", "ucp", "velero",
+    "vendor-dtr-images", "vendor-dtr", "vendor-ucp",
 };
 
 /// Returns every built-in rule set, in alphabetical order.
@@ -47,6 +51,16 @@ pub fn single_file_rules() -> impl Iterator<Item = &'static Arc<RuleSet>> {
 pub fn is_known_product(product: &str) -> bool {
     let line = format!("\nproduct = \"{product}\"\n");
     BUILT_IN_FILES.iter().any(|(_, text)| text.contains(&line))
+}
+
+/// Whether `id` is one of the built-in rule sets with a check from the vendor's manual.
+pub(crate) fn is_vendor_check(id: &str) -> bool {
+    VENDOR_CHECKS.contains(&id)
+}
+
+/// Whether `id` is a built-in rule set that describes the backups of a product.
+pub fn is_built_in_product(id: &str) -> bool {
+    id != ARCHIVE_ONLY && !is_vendor_check(id) && file(id).is_some()
 }
 
 /// Derives the identifier of a user's rule set from a name. It is never that of a built-in rule set or product, which

@@ -9,38 +9,44 @@
 //! The *extraction check* predicts what extracting the archive would do. A *policy* is a key of `[archive]`, such as
 //! `paths`. It sets the severity of that check's findings.
 
+use std::collections::HashSet;
 use std::sync::Arc;
 
 use sha2::{Digest as _, Sha256};
 use veritar_core::code::{self, Code, Severity};
-use veritar_core::{CappedFindings, Finding, Location, escaped_short, normalized};
+use veritar_core::{CappedFindings, Finding, Limits, Location, escaped_short, normalized};
 use veritar_probe::{ArchiveFiles, ComparedFault};
 
-use crate::catalog::ARCHIVE_ONLY;
+use crate::catalog::{ARCHIVE_ONLY, is_known_product};
 use crate::condition::{Captures, ConditionResult};
-use crate::content_findings::content_findings;
-use crate::evaluation::{AppliedRuleSet, ArchiveFacts, Coverage, Evaluation, RuleSelection};
+use crate::content_findings::{content_findings, has_damage, is_placeholder};
+use crate::evaluation::{AppliedRuleSet, ArchiveFacts, Coverage, Evaluation};
 use crate::evaluator::{Claim, RuleEvaluator};
 use crate::extraction::{FindingGroup, FindingTopic};
-use crate::roots::{RootId, Roots};
-use crate::selection::{Applied, Selection, Selector};
+use crate::role::{Candidates, Role};
+use crate::roots::{RootId, Roots, TOP};
+use crate::selection::{Applied, Selection, Selector, is_recognised};
 use crate::set::{FindingOverrides, RuleSet, RuleSeverity, expand};
 use crate::set_findings::{ArchiveContext, SetFindings};
+use crate::vendor_check::{VendorCheck, VendorResult};
 
 impl RuleEvaluator {
     /// Selects the rule sets that apply, and returns their findings together with those of the extraction check.
     pub fn finish(mut self, facts: &ArchiveFacts) -> Evaluation {
+        self.choose_top_or_parent();
         let files = self.add_archive_files(facts);
+        if let Some(contents) = &mut self.contents {
+            contents.finish();
+        }
 
         let archive = Location { depth: self.depth, offset: None, entry: None };
         let mut findings = CappedFindings::new(self.limits.findings_per_code);
-        let Self { sets, roots, overlaps, names, .. } = &self;
-        let selector = Selector { sets, roots, overlaps, names, facts, archive: &archive };
-        let Selection { in_use, other_products, other_versions, other_roots, finding } =
-            selector.select(self.selection, self.named_count);
+        let Self { candidates, roots, overlaps, names, .. } = &self;
+        let selector = Selector { candidates, roots, overlaps, names, facts, archive: &archive };
+        let Selection { in_use, other_products, other_versions, other_roots, finding, fallback } = selector.select();
         // `select` returns a finding if rule sets competed, none matched, or a limit was reached. In each of these
         // cases, there is no single clear match.
-        let is_only_match = self.selection != RuleSelection::Named && finding.is_none() && other_products.is_empty();
+        let is_only_match = candidates.count(Role::Named) == 0 && finding.is_none() && other_products.is_empty();
         findings.extend(finding);
 
         // An SQLite database must be checked together with its write-ahead log. If a rule matches only the database,
@@ -56,11 +62,13 @@ impl RuleEvaluator {
                 backup_time: self.backup_time,
                 newest_member: self.newest_member,
                 unlock_keys: &self.unlock_keys,
+                contents: self.contents.as_ref(),
             },
             archive: &archive,
-            sets: &self.sets,
+            candidates: &self.candidates,
+            fallback,
+            limits: &self.limits,
             roots: &mut self.roots,
-            findings_per_code: self.limits.findings_per_code,
         };
         let in_use: Vec<ActiveSet> = in_use.into_iter().filter_map(|applied| conclusion.activate(applied)).collect();
         for group in self.extraction.finish(self.depth) {
@@ -99,9 +107,23 @@ impl RuleEvaluator {
             conclusion.add_summary_of_copy(copy, &mut findings);
         }
 
+        evaluation.unapplied_rules = conclusion.unapplied_rules(&in_use);
+        if !in_use.iter().any(|active| active.set.has_product_rules()) {
+            evaluation.has_only_vendor_check = in_use.iter().any(|active| active.set.has_vendor_check());
+            evaluation.skips_product_rules = evaluation.has_only_vendor_check
+                || self.candidates.count(Role::Named) > 0
+                || in_use.iter().any(|active| active.set.is_from_user() && is_known_product(active.set.product()));
+        }
+        evaluation.vendor_check = conclusion.vendor_check(&in_use);
+        if let Some(check) = &mut evaluation.vendor_check
+            && (!facts.is_complete || has_damage(&faulty_members))
+        {
+            check.set_not_intact();
+        }
+
         // A list is left to the rules if a rule set that applies reads it and compares checksums.
         let is_left_to_rules = |claim: &Claim| {
-            let compares_checksums = self.sets.get(claim.set).is_some_and(|set| set.compares_checksums());
+            let compares_checksums = self.candidates.sets.get(claim.set).is_some_and(|set| set.compares_checksums());
             claim.has_probe && compares_checksums && applied.contains(&(claim.set, claim.root))
         };
         for fault in self.lists.compare(&files, |claims| !claims.iter().any(is_left_to_rules)) {
@@ -115,22 +137,53 @@ impl RuleEvaluator {
 
         self.matchers.keep();
         evaluation.findings = findings.finish(&archive);
+        if in_use.len() > 1 && in_use.iter().any(|active| active.set.is_from_user()) {
+            evaluation.findings = without_repetitions(evaluation.findings);
+        }
 
         let omitted = self.by_content.omitted();
         evaluation.has_omitted_members = omitted > 0;
         evaluation.content_findings =
             content_findings(faulty_members, omitted, &applied, &evaluation.findings, self.depth);
+        if evaluation.has_only_vendor_check {
+            for finding in evaluation.content_findings.iter_mut().filter(|finding| is_placeholder(finding.code)) {
+                finding.severity = finding.severity.min(Severity::Warning);
+            }
+        }
         let is_applied = |sets: &[usize]| applied.iter().any(|(set, _)| sets.contains(set));
         evaluation.probed_members =
             self.probed_members.iter().filter(|(sets, _)| is_applied(sets)).map(|(_, count)| count).sum();
         evaluation
     }
 
+    /// Decides whether the rule sets for UCP and DTR apply to the top of the archive, or to a parent directory.
+    fn choose_top_or_parent(&mut self) {
+        let sets = self.candidates.sets.iter().zip(&mut self.roots).zip(&self.follows_parent);
+        let following: Vec<(&Arc<RuleSet>, &mut Roots)> = sets
+            .filter(|(_, follows_parent)| **follows_parent)
+            .filter_map(|((set, roots), _)| Some((set, roots.as_mut()?)))
+            .collect();
+        let parent = self.parent.path().filter(|parent| {
+            following.iter().any(|(set, roots)| roots.state_at(parent).is_some_and(|state| is_recognised(set, state)))
+        });
+
+        for (set, roots) in following {
+            let mut root = parent.unwrap_or_default();
+            // A user's patterns may include the parent.
+            let [at_top, in_parent] =
+                [b"", root].map(|path| roots.state_at(path).map_or(0, |state| state.matched_rules(set)));
+            if set.is_from_user() && at_top > in_parent {
+                root = b"";
+            }
+            roots.keep_only(root, set, &self.limits);
+        }
+    }
+
     /// Passes the digests of all files, and the name of the archive file, to every root of every rule set.
     /// Returns the files.
     fn add_archive_files(&mut self, facts: &ArchiveFacts) -> Arc<ArchiveFiles> {
         let files = Arc::new(std::mem::take(&mut self.files));
-        for (set, roots) in self.sets.iter().zip(&mut self.roots) {
+        for (set, roots) in self.candidates.sets.iter().zip(&mut self.roots) {
             for state in roots.iter_mut().flat_map(Roots::states_mut) {
                 state.relations.set_files(&files);
                 if let Some(name) = &facts.file_name {
@@ -140,6 +193,17 @@ impl RuleEvaluator {
         }
         files
     }
+}
+
+/// Removes each finding that says the same as an earlier one, because two rule sets have the same check.
+fn without_repetitions(mut findings: Vec<Finding>) -> Vec<Finding> {
+    let mut seen = HashSet::new();
+    findings.retain(|finding| {
+        let Finding { code, severity, message, location, root, why, fix, .. } = finding;
+        let place = (root.clone(), location.entry.clone(), location.offset);
+        seen.insert((code.id, severity.as_str(), message.clone(), place)) || why.is_some() || fix.is_some()
+    });
+    findings
 }
 
 /// Converts a fault from the comparison with a checksum list that no rule asks for.
@@ -164,9 +228,11 @@ enum Scope {
 struct Conclusion<'j> {
     context: ArchiveContext<'j>,
     archive: &'j Location,
-    sets: &'j [Arc<RuleSet>],
+    candidates: &'j Candidates,
+    /// See [`Selection::fallback`].
+    fallback: Option<usize>,
     roots: &'j mut [Option<Roots>],
-    findings_per_code: u64,
+    limits: &'j Limits,
 }
 
 /// A rule set that applies to a root, and the values captured there.
@@ -179,8 +245,8 @@ struct ActiveSet {
 impl Conclusion<'_> {
     /// Looks up a selected rule set and its captured values.
     fn activate(&mut self, applied: Applied) -> Option<ActiveSet> {
-        let set = Arc::clone(self.sets.get(applied.set)?);
-        let roots = self.roots.get_mut(applied.set)?.as_mut()?;
+        let set = Arc::clone(self.candidates.sets.get(applied.set)?);
+        let roots = self.roots.get_mut(applied.set)?.get_or_insert_with(|| Roots::new(&set, self.limits));
         let captures = roots.get_mut(applied.root)?.captured(&set);
         Some(ActiveSet { applied, set, captures })
     }
@@ -202,8 +268,60 @@ impl Conclusion<'_> {
             } else {
                 self.add_findings(active, Scope::Root, Severity::Info, findings);
             }
-            evaluation.rule_sets.push(active.describe(is_only_match));
+
+            let mut described = active.describe(is_only_match);
+            // A file that adds to the rules of a product must not make an unknown archive a backup of that product.
+            let is_own_fallback = self.fallback == Some(active.applied.set) && active.set.is_addition();
+            if is_own_fallback && !described.has_product_rules && is_known_product(&described.product) {
+                described.product.clone_from(&described.id);
+            }
+            evaluation.rule_sets.push(described);
         }
+    }
+
+    fn unapplied_rules(&self, in_use: &[ActiveSet]) -> Vec<String> {
+        let mut unapplied = Vec::new();
+        let has_only_own_rules =
+            in_use.iter().all(|active| active.set.is_from_user() && !active.set.has_product_rules());
+        if self.candidates.count(Role::Named) > 0 && has_only_own_rules {
+            unapplied.push("the built-in rules of products".to_owned());
+        }
+        for (index, set) in self.candidates.sets.iter().enumerate() {
+            if set.is_addition() && in_use.iter().all(|active| active.applied.set != index) {
+                unapplied.push(format!("the rules in {}", set.file_name()));
+            }
+        }
+        unapplied
+    }
+
+    /// Returns the vendor's check that the archive meets or, failing that, the one for its product.
+    fn vendor_check(&mut self, in_use: &[ActiveSet]) -> Option<VendorCheck> {
+        let product = in_use.iter().find(|active| active.set.is_for_ucp_or_dtr()).map(|active| active.set.product());
+        let mut unmet = None;
+        let candidates = self.candidates;
+        for (index, set) in candidates.sets.iter().enumerate() {
+            let has_matched = self.roots.get(index).is_some_and(Option::is_some);
+            let is_for_product = product.is_some() && set.id().strip_prefix("vendor-") == product;
+            if !candidates.has_role(index, Role::Observer) || !(has_matched || is_for_product) {
+                continue;
+            }
+            let active = self.activate(Applied { set: index, root: TOP, path: Vec::new(), reason: String::new() })?;
+            let check = VendorCheck::new(set.id(), &self.errors(&active, Scope::ArchiveAndRoot));
+            // In an archive with both products, the check of one must not speak for the other.
+            let is_for_ucp = set.product() == "ucp";
+            if check.result == VendorResult::Met && product.is_none_or(|product| is_for_ucp == (product == "ucp")) {
+                return Some(check);
+            }
+            if is_for_product
+                && in_use.iter().any(|active| active.set.is_for_ucp_or_dtr() && !active.applied.path.is_empty())
+            {
+                let result = VendorResult::NotMet("the backup is in a parent directory".to_owned());
+                unmet = Some(VendorCheck { result, ..check });
+            } else if is_for_product {
+                unmet = Some(check);
+            }
+        }
+        unmet
     }
 
     /// Mentions the first error in a directory that a restore would not use, such as `swarm.old`.
@@ -245,7 +363,7 @@ impl Conclusion<'_> {
 
     /// Returns the errors of a rule set, followed by a note for each code that has more errors than are listed.
     fn errors(&mut self, active: &ActiveSet, scope: Scope) -> Vec<Finding> {
-        let mut findings = CappedFindings::new(self.findings_per_code);
+        let mut findings = CappedFindings::new(self.limits.findings_per_code);
         self.add_findings(active, scope, Severity::Error, &mut findings);
         findings.finish(self.archive)
     }
@@ -290,10 +408,12 @@ impl ActiveSet {
             title: set.title.clone(),
             product: set.product.clone(),
             sha256: Sha256::digest(set.text()).into(),
-            root: set.root.is_some().then(|| applied.path.clone()),
+            root: (set.root.is_some() || !applied.path.is_empty()).then(|| applied.path.clone()),
             captures: captures.values.clone(),
             why: applied.reason.clone(),
             is_only_match,
+            has_product_rules: set.has_product_rules(),
+            compares_checksums: set.compares_checksums(),
         }
     }
 

@@ -1,8 +1,8 @@
 //! Turns the faults found by the automatic content check into findings.
 //!
 //! The *automatic content check* examines members according to their file type, even if no rule mentions them. A rule
-//! that matches a member *claims* that member (see [`Claim`]). A claim can suppress some faults of the member, and can
-//! cap the severity of the others.
+//! that matches a member *claims* that member (see [`Claim`]). The built-in rule of a product suppresses the faults
+//! that are normal for that product. Any other rule can only cap their severity, with the `severity` of its probe.
 
 use std::collections::HashSet;
 
@@ -20,7 +20,7 @@ use crate::roots::RootId;
 /// - `rule_findings` are the findings that those sets have already reported. They are not repeated.
 ///
 /// Damage is reported whether or not a rule claims the member, but a rule can limit its severity. Signs that a member
-/// is incomplete are reported only for unclaimed members, because a rule has its own definition of complete.
+/// is incomplete are reported unless a built-in rule claims it, because a product has its own definition of complete.
 pub(crate) fn content_findings(
     members: Vec<FaultyMember<Vec<Claim>>>,
     omitted: u64,
@@ -36,17 +36,19 @@ pub(crate) fn content_findings(
     for FaultyMember { tag: all_claims, path, offset, mut faults, incomplete } in members {
         // Claims of rule sets that were not selected have no effect.
         let is_applied = |claim: &Claim| applied.contains(&(claim.set, claim.root));
-        let claims: Vec<Claim> = all_claims.into_iter().flatten().filter(is_applied).collect();
+        let (own_claims, claims): (Vec<Claim>, Vec<Claim>) =
+            all_claims.into_iter().flatten().filter(is_applied).partition(|claim| claim.is_own);
         // If several rules claim the member, the highest cap applies. An error is thus lowered to a warning only if all
         // of the rules ask for that.
-        let max_severity = claims.iter().map(|claim| claim.max_severity).max().unwrap_or(Severity::Error);
+        let capping = if claims.is_empty() { &own_claims } else { &claims };
+        let max_severity = capping.iter().map(|claim| claim.max_severity).max().unwrap_or(Severity::Error);
         if claims.is_empty() {
             faults.extend(incomplete);
         } else {
-            faults.retain(|fault| {
-                let is_already_reported = reported.contains(&(fault.code.id, &path[..]));
-                !is_already_reported && is_reported_for_claimed_member(fault, &claims)
-            });
+            faults.retain(|fault| is_reported_for_claimed_member(fault, &claims));
+        }
+        if !capping.is_empty() {
+            faults.retain(|fault| !reported.contains(&(fault.code.id, &path[..])));
         }
 
         let location = Location::at(depth, offset).of_entry(&path);
@@ -66,7 +68,18 @@ pub(crate) fn content_findings(
     findings
 }
 
-/// Returns whether a fault is reported although rules claim the member.
+/// Whether a fault only says that a member is not what its name suggests. The vendor's check accepts that.
+pub(crate) fn is_placeholder(code: &code::Code) -> bool {
+    code == &code::CONTENT_NO_BACKUP
+}
+
+/// Whether any member has a fault that fails even the vendor's check.
+pub(crate) fn has_damage(members: &[FaultyMember<Vec<Claim>>]) -> bool {
+    let mut faults = members.iter().flat_map(|member| member.faults.iter().chain(&member.incomplete));
+    faults.any(|fault| fault.severity.unwrap_or(fault.code.severity) == Severity::Error && !is_placeholder(fault.code))
+}
+
+/// Returns whether a fault is reported although built-in rules claim the member.
 fn is_reported_for_claimed_member(fault: &ContentFault, claims: &[Claim]) -> bool {
     if fault.code == &code::CONTENT_NO_BACKUP {
         // This fault says that a file is named like a backup but holds none, which is only a guess. If a rule has a

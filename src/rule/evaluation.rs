@@ -2,6 +2,8 @@
 
 use veritar_core::Finding;
 
+use crate::vendor_check::VendorCheck;
+
 /// How to select the rule sets that apply.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Hash)]
 pub enum RuleSelection {
@@ -69,6 +71,14 @@ pub struct Evaluation {
     pub coverage: Vec<Coverage>,
     /// The modification time of the newest member, in seconds since 1970.
     pub newest_member: Option<i64>,
+    /// The result of the vendor's check, if the built-in rules have checked a backup of UCP or DTR.
+    pub vendor_check: Option<VendorCheck>,
+    /// Whether the vendor's check has applied in place of the built-in rules.
+    pub has_only_vendor_check: bool,
+    /// Whether the user has chosen other rules in place of those of the products.
+    pub skips_product_rules: bool,
+    /// Describes the rules that the user may expect, but that did not apply.
+    pub unapplied_rules: Vec<String>,
 }
 
 /// A rule set that applies to the archive.
@@ -84,7 +94,7 @@ pub struct AppliedRuleSet {
     /// The SHA-256 digest of the rule file.
     pub sha256: [u8; 32],
     /// The directory that was checked as one backup, or an empty path for the top of the archive. `None` if the rule
-    /// set has no `[root]`.
+    /// set has no `[root]`, unless the backup was packed with its parent directory.
     pub root: Option<Vec<u8>>,
     /// Names and values of the captured groups, in the order of the file. Values may come from the archive.
     pub captures: Vec<(String, String)>,
@@ -92,6 +102,12 @@ pub struct AppliedRuleSet {
     pub why: String,
     /// Whether the rule set was selected automatically, and no other rule set recognises the archive.
     pub is_only_match: bool,
+    /// Whether the set is or extends the built-in rules of a product.
+    #[doc(hidden)]
+    pub has_product_rules: bool,
+    /// Whether the set compares the members with a checksum list.
+    #[doc(hidden)]
+    pub compares_checksums: bool,
 }
 
 /// A statement of a rule set on whether the archive contains a certain kind of the product's data.

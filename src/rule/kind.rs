@@ -24,6 +24,8 @@ pub(crate) struct Rule {
     pub(crate) overrides: FindingOverrides,
     /// The number of `extends` steps to the file that defines the rule. It is 0 unless the rule is inherited.
     pub(crate) distance: usize,
+    /// Whether a user has written the rule, and it replaces no built-in one.
+    pub(crate) is_own: bool,
 }
 
 /// The part of a rule that depends on its kind.
@@ -108,9 +110,16 @@ pub(crate) struct EntryRule {
     pub(crate) is_separate_backup: bool,
     /// The key `with-content`: whether the rule ignores directories, symbolic links and empty files.
     pub(crate) needs_content: bool,
+    /// Whether the rule has none of the keys that say whether its members may be empty.
+    pub(crate) expects_content: bool,
 }
 
 impl EntryRule {
+    /// Returns the probes that check nothing unless the member is a file.
+    pub(crate) fn content_probes(&self) -> impl Iterator<Item = &ProbeSpec> {
+        self.probes.iter().filter(|probe| veritar_probe::needs_file(probe.kind)).map(Arc::as_ref)
+    }
+
     /// Returns the number of components that follow the leading `**/` in every pattern: 2 for `**/raft/wal`. Returns
     /// `None` if the patterns have different numbers, or if any pattern lacks the `**/` or can vary in depth.
     pub(crate) fn directory_levels(&self) -> Option<usize> {

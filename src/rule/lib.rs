@@ -54,6 +54,8 @@
 //! - People restore a directory, not an archive. A directory that may hold one backup is called a *root*. A rule set
 //!   with `[root]` keeps a separate state for each root (`roots.rs`), and the roots that a restore would use decide the
 //!   verdict (`selection.rs`). The matcher reports the root of each match, so one pass is enough.
+//! - A user's rules only add checks. The exceptions from the automatic checks belong to the built-in rules of products
+//!   (`content_findings.rs`), and `role.rs` says when each rule set applies.
 //! - The patterns of all rule sets are matched from the first member on, in one automaton. The product is recognised at
 //!   the end.
 //! - A built-in rule file is parsed only when a member matches one of its patterns, which `outline.txt` lists. Parsing
@@ -61,12 +63,14 @@
 //! - A link that leads out of the archive is only a warning unless something is written through it, because system
 //!   backups are full of such links.
 
+mod additions;
 mod catalog;
 mod check;
 mod common_names;
 mod conclusion;
 mod condition;
 mod content_findings;
+mod content_index;
 mod draft;
 mod directory;
 mod dropped_matches;
@@ -76,16 +80,21 @@ mod expression_set;
 mod extraction;
 mod kind;
 mod leading_bytes;
+mod matched_content;
 mod lookalike;
 mod matcher;
 mod named;
 mod outline;
 mod overlaps;
+mod parent_directory;
 mod parse;
 mod path_matchers;
 mod pattern;
+mod probe_request;
 mod problem;
 mod relations;
+mod required;
+mod role;
 mod roots;
 mod selection;
 mod sequence;
@@ -93,22 +102,28 @@ mod set;
 mod set_findings;
 mod set_state;
 mod table;
+mod vendor_check;
 mod wildcard_set;
 
+pub use additions::UnusedRuleFiles;
 pub use catalog::{
-    ARCHIVE_ONLY, RULE_SCHEMA, RULE_TEMPLATE, base_rules, built_in_rules, find_built_in, is_known_product,
-    own_rule_set_id, single_file_rules,
+    ARCHIVE_ONLY, RULE_SCHEMA, RULE_TEMPLATE, base_rules, built_in_rules, find_built_in, is_built_in_product,
+    is_known_product, own_rule_set_id, single_file_rules,
 };
 pub use directory::BackupDirectory;
 pub use draft::{Draft, DraftError, DraftInfo, DraftMode, MAX_DRAFT_ARCHIVES, Proposal, expected_minimum};
 pub use evaluation::{AppliedRuleSet, ArchiveFacts, Coverage, CoverageStatus, EndMarker, Evaluation, RuleSelection};
-pub use evaluator::{Claims, ProbeRequest, RuleEvaluator};
+pub use evaluator::{Claims, RuleEvaluator};
 pub use extraction::{ExtractionCheck, FindingGroup, FindingTopic, PathWatch};
 pub use named::candidate_rules;
 pub use parse::{parse_rules, parse_rules_with};
+pub use probe_request::ProbeRequest;
 pub use problem::{Problems, RuleErrors, RuleProblem};
+pub use required::{RequiredMatcher, RequiredPattern};
+pub use role::with_single_file_rules;
 pub use set::RuleSet;
 pub use table::{Spanned, TableReader, closest, parse_toml};
+pub use vendor_check::{VendorCheck, VendorResult};
 
 // Only the tests, benchmarks and fuzz targets use these.
 pub use catalog::BUILT_IN_FILES;

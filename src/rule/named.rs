@@ -7,8 +7,12 @@
 use std::sync::Arc;
 
 use crate::evaluation::RuleSelection;
+use crate::role::Role;
 use crate::selection::{Applied, Selection, Selector};
 use crate::set::RuleSet;
+
+/// A named set has only one state, so it also takes part in the automatic selection.
+const COMPETING: [Role; 2] = [Role::Named, Role::Automatic];
 
 /// Returns all rule sets on which a verdict can depend. These are the `given` ones and, if they name a built-in
 /// product, then those of the automatic selection.
@@ -25,11 +29,12 @@ pub fn candidate_rules(given: &[Arc<RuleSet>], selection: RuleSelection) -> Vec<
 }
 
 impl Selector<'_> {
-    /// Applies the first `named_count` rule sets, which the user has named.
-    pub(crate) fn by_name(&self, named_count: usize) -> Selection {
+    /// Applies the rule sets that the user has named.
+    pub(crate) fn by_name(&self) -> Selection {
         let mut selected = Selection::default();
-        for (index, set, roots) in self.candidates().filter(|(index, ..)| *index < named_count) {
-            let versions = if set.is_base() { self.detect(|other| other.extends(set)) } else { Selection::default() };
+        for (index, set, roots) in self.in_role(Role::Named) {
+            let versions =
+                if set.is_base() { self.detect(&COMPETING, |other| other.extends(set)) } else { Selection::default() };
             if versions.in_use.is_empty() {
                 // A base that is applied itself reports that no version fits.
                 selected.add_named(index, set, roots, self.archive);
@@ -38,15 +43,16 @@ impl Selector<'_> {
             }
         }
 
-        if self.sets.len() > named_count {
+        if self.candidates.count(Role::Automatic) > 0 {
             self.add_automatic_sets(&mut selected);
         }
+        selected.merge(self.detect(&[Role::SingleFile], |_| true));
         selected
     }
 
     /// Adds the rule sets that the automatic selection would apply to the backups in `selected`.
     fn add_automatic_sets(&self, selected: &mut Selection) {
-        let automatic = self.detect(|_| true);
+        let automatic = self.detect(&COMPETING, |set| set.has_product_rules() || !self.is_named(set));
         let is_named_product = |detected: &Applied| selected.in_use.iter().any(|named| self.is_same(named, detected));
         let is_new = |detected: &Applied| selected.in_use.iter().all(|named| named.set != detected.set);
 
@@ -57,9 +63,15 @@ impl Selector<'_> {
         selected.other_versions = same_product.into_iter().filter(is_new).collect();
     }
 
+    fn is_named(&self, set: &RuleSet) -> bool {
+        self.in_role(Role::Named).any(|(_, named, _)| std::ptr::eq(named, set))
+    }
+
     /// Whether both rule sets describe the same backup of a built-in product.
     fn is_same(&self, named: &Applied, detected: &Applied) -> bool {
-        let (Some(named_set), Some(detected_set)) = (self.sets.get(named.set), self.sets.get(detected.set)) else {
+        let (Some(named_set), Some(detected_set)) =
+            (self.candidates.sets.get(named.set), self.candidates.sets.get(detected.set))
+        else {
             return false;
         };
         let is_same_product = named_set.product() == detected_set.product() || detected_set.extends(named_set);
@@ -68,7 +80,7 @@ impl Selector<'_> {
 }
 
 impl Selection {
-    fn merge(&mut self, other: Self) {
+    pub(crate) fn merge(&mut self, other: Self) {
         self.in_use.extend(other.in_use);
         self.other_roots.extend(other.other_roots);
         let findings = self.finding.take().into_iter().chain(other.finding);

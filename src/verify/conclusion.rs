@@ -9,12 +9,12 @@
 use std::sync::Arc;
 
 use veritar_core::code::{self, Severity};
-use veritar_core::{CappedFindings, Finding, Location, escaped_short, shell_quoted, sort_by_location};
+use veritar_core::{Area, CappedFindings, Finding, Location, escaped_short, shell_quoted, sort_by_location};
 use veritar_envelope::Format;
 use veritar_history::document::is_generic_rule_set;
 use veritar_history::{ChainLink, Facts};
 use veritar_io::ArchivePath;
-use veritar_rule::{ARCHIVE_ONLY, Evaluation, RuleSelection, RuleSet};
+use veritar_rule::{ARCHIVE_ONLY, Evaluation, RuleSelection, RuleSet, is_built_in_product};
 
 use crate::archive::wrong_suffix;
 use crate::backup_manifest::{ManifestUse, manifest_comparison};
@@ -137,8 +137,17 @@ impl ReadArchive {
         }
         let findings = final_findings(ungraded, &grading, &mut relaxed_checks, options);
 
+        if let Some(check) = &mut evaluation.vendor_check
+            && findings.iter().any(fails_with_any_rules)
+        {
+            check.set_not_intact();
+        }
+
         // List the settings that made the checks weaker.
         let mut relaxed = relaxed_checks.finish(&evaluation.rule_sets);
+        if evaluation.has_only_vendor_check {
+            relaxed.insert(0, "names and counts only, so keys and data may be unusable".to_owned());
+        }
         relaxed.extend(self.excluded.iter().map(|pattern| format!("{} excluded", escaped_short(pattern.as_bytes()))));
 
         // List the files that the archive was compared with.
@@ -163,12 +172,17 @@ impl ReadArchive {
         let parts = split.into_iter().flat_map(|split| split.parts());
         let (databases, other_databases) =
             format.map(|format| verified.databases.into_reported(&evaluation.rule_sets, format)).unwrap_or_default();
-        let mut facts = Facts { losses, harmless, other_databases, ..structure };
+        let Evaluation { has_only_vendor_check, skips_product_rules, .. } = evaluation;
+        let mut facts =
+            Facts { losses, harmless, other_databases, has_only_vendor_check, skips_product_rules, ..structure };
         if let Some(survey) = &verified.survey {
             survey.add_facts(&mut facts);
         }
         let contents = Contents {
             required_paths,
+            vendor_check: evaluation.vendor_check,
+            reading_options: None,
+            unapplied_rules: evaluation.unapplied_rules,
             has_encrypted_members: verified.has_encrypted_members,
             overview: verified.survey.and_then(|survey| survey.into_overview()),
             counts: format.map(|_| verified.counts),
@@ -299,7 +313,7 @@ impl ReadArchive {
         // Several links may be a legitimate backup of a directory of links. A single link usually means that tar was
         // pointed at a symbolic link and did not follow it.
         let may_be_backup_of_links = members.links > 1;
-        let is_error = requires_data(options) && !may_be_backup_of_links;
+        let is_error = requires_data(options) && !rules.has_only_vendor_check && !may_be_backup_of_links;
         Some(if is_error { finding.with_severity(Severity::Error) } else { finding })
     }
 
@@ -321,8 +335,7 @@ impl ReadArchive {
     /// Whether the rule sets have seen the entire archive, and none of them has recognised a product.
     fn is_of_unknown_product(&self, rules: &Evaluation, options: &VerifyOptions) -> bool {
         let were_rules_tried = self.read_outcome.is_complete() && !options.rules.is_empty();
-        // The set `ARCHIVE_ONLY` accepts any archive, and describes no product.
-        let has_product = rules.rule_sets.iter().any(|set| set.id != ARCHIVE_ONLY);
+        let has_product = rules.rule_sets.iter().any(|set| set.has_product_rules);
         were_rules_tried && !has_product
     }
 
@@ -352,8 +365,12 @@ fn applied_rule_sets(evaluation: &Evaluation, options: &VerifyOptions) -> Vec<Ar
     sets
 }
 
-fn is_built_in_product(rule_set: &str) -> bool {
-    rule_set != ARCHIVE_ONLY && veritar_rule::find_built_in(rule_set).is_some()
+/// Whether a finding is an error that would remain with the vendor's check alone.
+fn fails_with_any_rules(finding: &Finding) -> bool {
+    let depends_on_rules = finding.rule.is_some()
+        || matches!(Area::of(finding.code), Area::Rule | Area::Rules)
+        || [&code::CONTENT_NO_BACKUP, &code::TAR_NO_FILES, &code::LIMIT_FINDINGS].contains(&finding.code);
+    finding.severity == Severity::Error && !depends_on_rules
 }
 
 /// Whether a rule set declares that extra zeros at the end of a tar are normal for its product.
@@ -386,11 +403,10 @@ fn requires_data(options: &VerifyOptions) -> bool {
     match options.selection {
         // This is the default, in which the archive must be a backup.
         RuleSelection::Auto => true,
-        // The user chose the rule sets with `--rules`, and nothing beyond those rules is required. For example,
         // `--rules none` asks only for a check for damage.
-        RuleSelection::Named => false,
-        // `--allow-unknown` selects this. Data is still required, unless the user has set a severity for the finding.
-        RuleSelection::AutoOrLast => options.severities.get(&code::TAR_NO_FILES).is_none(),
+        RuleSelection::Named if options.rules.iter().all(|set| set.id() == ARCHIVE_ONLY) => false,
+        // A rule file or `--allow-unknown` still requires data, unless the user has set a severity for the finding.
+        RuleSelection::Named | RuleSelection::AutoOrLast => options.severities.get(&code::TAR_NO_FILES).is_none(),
     }
 }
 

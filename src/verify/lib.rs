@@ -155,6 +155,7 @@ pub use split::are_separate_archives;
 pub use split::{paths_in_checksum_lists, records_in_shared_lists, sidecar_paths, sidecar_records};
 pub use survey::{BackupSurvey, ClusterObjects, Overview, RequiredPattern, SizedPath, SurveyRequest};
 pub use unchanged::WithUnchanged;
+pub use veritar_rule::{UnusedRuleFiles, is_built_in_product};
 
 // These types occur in the results of reading. They are re-exported so that `veritar_report` need not depend on the
 // crates that define them.

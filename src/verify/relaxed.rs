@@ -56,12 +56,12 @@ impl<'a> RelaxedChecks<'a> {
         self.lowered.iter().copied().map(describe_lowering)
     }
 
-    /// Describes each relaxed setting in a lower-case phrase. `applied` lists the rule sets that checked the archive.
-    pub(crate) fn finish(self, applied: &[AppliedRuleSet]) -> Vec<String> {
+    /// Describes each relaxed setting in a lower-case phrase. `all_applied` has the rule sets that applied.
+    pub(crate) fn finish(self, all_applied: &[AppliedRuleSet]) -> Vec<String> {
         let mut relaxed: Vec<String> = self.lowered().collect();
         let options = self.options;
         for set in options.candidate_rules() {
-            let Some(applied) = applied.iter().find(|applied| applied.id == set.id()) else { continue };
+            let Some(applied) = all_applied.iter().find(|applied| applied.id == set.id()) else { continue };
             if is_unchanged_built_in(&set) {
                 continue;
             }
@@ -77,7 +77,10 @@ impl<'a> RelaxedChecks<'a> {
                 true => !applied.is_only_match && is_known_product(set.product()),
                 false => !applied.is_only_match,
             };
-            if has_built_in_id || displaces_other_set() {
+            let has_built_in_beside =
+                all_applied.iter().any(|other| other.product == applied.product && find_built_in(&other.id).is_some());
+            let replaces = if set.is_addition() { set.product_base().is_some() } else { displaces_other_set() };
+            if has_built_in_id || (replaces && !has_built_in_beside) {
                 relaxed.push(format!("the rules in {file} replace the built-in rules"));
             }
             relaxed.extend(set.lowered_severities().map(|lowered| format!("{} by {file}", describe_lowering(lowered))));

@@ -6,6 +6,7 @@ use std::ops::{Deref, DerefMut};
 
 use veritar_history::document::Database;
 use veritar_history::{Facts, Packaging};
+use veritar_rule::VendorCheck;
 
 use crate::content::ContentCounts;
 use crate::outcome::{Layer, Outcome};
@@ -38,6 +39,12 @@ pub struct Contents {
     pub parts: Vec<String>,
     /// The number of patterns that had to match a file.
     pub required_paths: usize,
+    /// Whether a backup of UCP or DTR meets the check in the vendor's manual.
+    pub vendor_check: Option<VendorCheck>,
+    /// The options with which a suggested command opens the archive, each after a space. Only `veritar verify` sets it.
+    pub reading_options: Option<String>,
+    /// Describes the rules that the user may expect, but that did not apply.
+    pub unapplied_rules: Vec<String>,
     /// Whether any member is encrypted by itself.
     pub has_encrypted_members: bool,
     /// The overview, if it was requested.

@@ -175,6 +175,8 @@ pub(crate) fn add_members(
             content_check.begin(&path, size);
         }
 
+        content_check.begin_probes(&path, size, &requests);
+
         let mut buffer = vec![0; CHUNK_BYTES];
         loop {
             let count = content.read(&mut buffer)?;
@@ -191,15 +193,17 @@ pub(crate) fn add_members(
         if let Some(content) = content_check.end(true).and_then(|result| result.content) {
             evaluator.add_content_result(&path, 0, evaluator.claims(), content);
         }
-        for (request, probe) in requests.iter().zip(probes) {
-            let result = Arc::new(probe.finish());
+        let mut results: Vec<_> = requests.into_iter().zip(probes.into_iter().map(|probe| probe.finish())).collect();
+        content_check.end_probes(&mut results);
+        for (request, result) in results {
+            let result = Arc::new(result);
             let has_changes = result.evidence.iter().any(|evidence| matches!(evidence, Evidence::DatabasePart(_)));
             let is_non_empty_log = size > 0 && name.ends_with("-wal");
             has_unread_log |= is_non_empty_log && !has_changes;
             if has_changes && let Some((_, code, message)) = LOGS.iter().find(|(suffix, ..)| name.ends_with(suffix)) {
                 findings.push(Finding::new(code, Location::whole(), *message));
             }
-            evaluator.add_probe_result(request, &path, 0, &result);
+            evaluator.add_probe_result(&request, &path, 0, &result);
         }
     }
     Ok(SidecarResults { findings, has_unread_log })

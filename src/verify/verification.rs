@@ -11,7 +11,7 @@ use std::sync::Arc;
 
 use veritar_core::code::{self, OnError, Severity};
 use veritar_core::{Finding, Location, SecretProvider, UsedSecret};
-use veritar_rule::{ARCHIVE_ONLY, RuleEvaluator, RuleSelection, RuleSet, find_built_in, single_file_rules};
+use veritar_rule::{ARCHIVE_ONLY, RuleEvaluator, RuleSelection, find_built_in, with_single_file_rules};
 
 use crate::archive::Archive;
 use crate::backup_manifest::BackupManifest;
@@ -161,6 +161,7 @@ pub(crate) fn read_opened(
     member_digests: MemberDigests,
 ) -> Result<ReadArchive, Error> {
     let mut verifier = new_verifier(&reader, options, secrets);
+    verifier.compare_any_list();
     verifier.set_survey(survey);
     if options.read.hashes.sha256 {
         verifier.recorder = reader.start_list();
@@ -197,7 +198,10 @@ pub(crate) fn new_verifier<'s>(
     let mut limits = read.limits.with_budget(reader.limits().budget().clone());
     limits.sqlite_log_bytes = reader.limits().sqlite_log_bytes;
 
-    let (rules, selection) = rules_for(reader, options);
+    let (rules, selection) = match reader.single_file() {
+        Some(file) => with_single_file_rules(&options.rules, options.selection, file.path()),
+        None => (options.rules.clone(), options.selection),
+    };
     let mut evaluator = RuleEvaluator::new(rules, selection, reader.depth(), &limits);
     if let Some(now) = read.now {
         evaluator.set_clock(now);
@@ -211,20 +215,6 @@ pub(crate) fn new_verifier<'s>(
         verifier.expect_duplicity();
     }
     verifier
-}
-
-/// Chooses the rule sets for an archive.
-///
-/// Normally these are the ones in `options`. The exception is `--rules none` with a single file, such as a database or
-/// a dump. The user still wants to know about damage, and only the rule set for that kind of file detects it.
-fn rules_for(reader: &ArchiveReader, options: &VerifyOptions) -> (Vec<Arc<RuleSet>>, RuleSelection) {
-    match options.rules.as_slice() {
-        [only] if only.id() == ARCHIVE_ONLY && reader.is_single_file() => {
-            let sets = single_file_rules().map(|set| Arc::new(set.with_archive_rules_of(only)));
-            (sets.chain([Arc::clone(only)]).collect(), RuleSelection::AutoOrLast)
-        }
-        rules => (rules.to_vec(), options.selection),
-    }
 }
 
 impl VerifyOptions {

@@ -22,7 +22,7 @@ use super::fake_client::file_names;
 use super::fixture::{NOW, error_text};
 
 pub const RULES: &str = "schema = 1\nid = \"mine\"\ntitle = \"mine\"\nproduct = \"product\"\n\
-                     [[entry]]\nid = \"data\"\npath = \"data\"\nwhy = \"required\"\n";
+                     [[entry]]\nid = \"data\"\npath = \"data\"\nkind = \"file\"\nwhy = \"required\"\n";
 
 /// A product that writes `bytes`, and then succeeds or fails.
 pub struct TestProduct {
@@ -83,6 +83,8 @@ pub fn options(folder: &Path, name: &str, rules: &str) -> BackupOptions {
     let mut verify = support::options(1);
     verify.rules = vec![Arc::new(parse_rules("rules.toml", rules, &verify.read.limits).unwrap())];
     verify.selection = RuleSelection::Named;
+    // The smallest archives of these tests have one empty file.
+    verify.severities.set(&veritar_core::code::TAR_NO_FILES, veritar::Severity::Warning).unwrap();
     BackupOptions {
         target: folder.into(),
         required_mount: None,

@@ -28,6 +28,7 @@ mod needed_digests;
 mod old_archives;
 mod other_checksums;
 mod outputs;
+mod own_rules;
 mod passwords;
 mod passphrase_files;
 mod project;

@@ -44,7 +44,8 @@ fn short_reports_agree_with_the_json_report() {
         let with_severity =
             |severity: &'static str| findings.iter().filter(move |finding| finding["severity"] == severity);
         if verdict == "PASS" {
-            assert!(lines.len() <= 6 && lines.iter().all(|line| line.chars().count() <= 80), "{text}");
+            let vendor_lines = text.matches("\n  vendor ").count() + text.matches(" is not met").count();
+            assert!(lines.len() <= 6 + vendor_lines && lines.iter().all(|line| line.chars().count() <= 80), "{text}");
             assert_eq!(text.contains("\n  warning "), with_severity("warning").count() > 0, "{text}");
         } else if verdict == "FAIL" {
             let codes: Vec<&str> = with_severity("error").map(|finding| finding["code"].as_str().unwrap()).collect();

@@ -41,7 +41,7 @@ impl SingleFile {
     ///
     /// The name `dump.sql` is avoided, because it also occurs in real archives. The rules for a single dump would then
     /// match those archives as well.
-    fn path(self) -> &'static [u8] {
+    pub fn path(self) -> &'static [u8] {
         match self {
             Self::EtcdSnapshot => b"snapshot.db",
             Self::SqlDump => b"database-dump.sql",

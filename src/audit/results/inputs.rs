@@ -133,6 +133,9 @@ pub(super) fn settings(options: &VerifyOptions, reading: &ReadSettings<'_>) -> S
     add_all("version", &[env!("CARGO_PKG_VERSION").as_bytes()]);
     let rule_sets = options.candidate_rules();
     add_all("rules", &rule_sets.iter().flat_map(|rules| rules.texts()).map(str::as_bytes).collect::<Vec<_>>());
+    for added in rule_sets.iter().filter(|rules| rules.is_addition()) {
+        add_all("added rules", &[added.id().as_bytes()]);
+    }
     add_all("options", &[encoding::verify_options(options).as_bytes()]);
     add_all("certificates", &options.read.trust.certificates.iter().map(Vec::as_slice).collect::<Vec<_>>());
     add_all("inside", &reading.inside.iter().map(Vec::as_slice).collect::<Vec<_>>());
@@ -165,7 +168,7 @@ pub(super) fn list_settings(options: &ReadOptions) -> String {
 pub(super) fn overview_settings(options: &VerifyOptions, reading: &ReadSettings<'_>) -> String {
     let mut options = options.clone();
     (options.read.hashes, options.read.archive_hashes) = (HashAlgorithms::NONE, HashAlgorithms::NONE);
-    if options.selection == RuleSelection::AutoOrLast {
+    if options.selection == RuleSelection::AutoOrLast && !options.rules.iter().any(|rules| rules.is_addition()) {
         options.rules.pop();
         options.selection = RuleSelection::Auto;
     }

@@ -18,6 +18,7 @@
 mod chain;
 mod dry_run;
 mod options;
+mod own_rules;
 mod prepare;
 mod snapshot;
 mod stream;
@@ -289,7 +290,11 @@ fn run(
         stop: &context.stop,
     };
     let mut secrets = WatchedSecrets { provider: secrets, used: Vec::new() };
-    let streamed = stream(&stream_options, writer, &mut secrets, |out| product.write_archive(context, out));
+    let mut streamed = stream(&stream_options, writer, &mut secrets, |out| product.write_archive(context, out));
+    if let (Ok(_), Ok(outcome)) = (&streamed.archive, &mut streamed.outcome) {
+        outcome.verdict = own_rules::verdict_for_publishing(outcome, &verify);
+        own_rules::warn_about_unused_rules(outcome, &verify, &mut result.receipt);
+    }
     let product_bytes = streamed.product_bytes;
     let is_packed = streamed.archive.as_ref().is_ok_and(|(report, _)| report.is_packed);
 

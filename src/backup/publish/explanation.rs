@@ -65,6 +65,7 @@ impl DeletionPlan<'_> {
             KeepReason::OtherMachine => "it is the last archive of its machine",
             KeepReason::Secret => "it is the last archive with an earlier passphrase or key",
             KeepReason::OtherDatabase => "the newer archives are dumps of another database",
+            KeepReason::FullyChecked => "the newer archives were not checked with the rules of their product",
             KeepReason::WiderScope => "the newer archives leave out something that it includes",
             KeepReason::NotCompared => "no newer backup was compared with it",
             KeepReason::LastCopy => "it may have the last copy of lost data",

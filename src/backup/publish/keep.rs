@@ -78,6 +78,8 @@ pub enum KeepReason {
     OtherJob,
     /// The archive has expired, but all newer ones are dumps of another database.
     OtherDatabase,
+    /// The archive has expired, but no newer one was checked with the rules of its product.
+    FullyChecked,
     /// The archive has expired, but all newer ones leave out something that it includes.
     WiderScope,
     /// The archive has expired, but holds more than twice as much data as any newer archive that could replace it.
@@ -113,6 +115,7 @@ impl KeepReason {
             Self::Within => "--keep-within",
             Self::NeededByIncremental => "needed by an incremental backup",
             Self::OtherJob => "made by another job",
+            Self::FullyChecked => "last archive that passed the full rules",
             Self::OtherDatabase => "last dump of its database",
             Self::WiderScope => "last archive with a wider scope",
             Self::Larger => "larger",

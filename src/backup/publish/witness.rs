@@ -7,8 +7,9 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use veritar_history::document::{Jobs, Receipt, SeriesDecisions, SeriesId, last_without_baseline};
+use veritar_history::document::{Jobs, Receipt, SeriesDecisions, SeriesId, is_generic_rule_set, last_without_baseline};
 use veritar_history::{Loss, SizeChange};
+use veritar_verify::is_built_in_product;
 
 use super::chains::Chain;
 use super::deletion_plan::{ArchiveCondition, StoredArchive};
@@ -140,6 +141,7 @@ impl<'a> WitnessConditions<'a> {
             !newer.is_of_other_database(old) || self.decisions.acceptance_of_scope(newer, old).is_some()
         })?;
         require(candidates, KeepReason::WiderScope, |newer| self.may_replace_scope(newer, old))?;
+        require(candidates, KeepReason::FullyChecked, |newer| !was_checked_less(newer, old))?;
 
         // That data is temporary is only a guess, so the larger archive stays in that case too.
         require(candidates, KeepReason::Larger, |newer| {
@@ -322,6 +324,17 @@ fn require(
 fn repeats(newer: &Receipt, old: &Receipt) -> bool {
     let skips_predecessor = newer.any_chain().is_some_and(|chain| chain.skips_predecessor);
     skips_predecessor && old.may_be_incremental() && newer.is_of_job(old) && newer.builds_on() == old.builds_on()
+}
+
+/// Whether `old` has passed the rules of its product, and the user has chosen other rules for `newer`.
+fn was_checked_less(newer: &Receipt, old: &Receipt) -> bool {
+    let facts = newer.archive_facts();
+    if facts.has_only_vendor_check {
+        return !old.archive_facts().has_only_vendor_check;
+    }
+    let mut old_rules = old.archive_report().into_iter().flat_map(|report| &report.rules);
+    facts.skips_product_rules
+        && old_rules.any(|rules| is_built_in_product(&rules.id) && !is_generic_rule_set(&rules.id))
 }
 
 /// A narrower backup is expected to have less. If the job has also moved, that may be a loss all the same.

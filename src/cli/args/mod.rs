@@ -252,6 +252,10 @@ pub(crate) struct CheckArgs {
     /// applies no product's rules, but still checks the archive for damage. That check includes the dumps and databases
     /// in the archive.
     ///
+    /// A file alone replaces the rules of products. With `--rules auto --rules FILE`, it is added to them for the
+    /// archives of its `product`, or where its `[detect]` matches. `vendor-ucp`, `vendor-dtr` and `vendor-dtr-images`
+    /// check only for damage, and for the names and counts in the vendor's manual.
+    ///
     /// This option can be repeated. The environment variable VERITAR_RULES can also set it.
     #[arg(long, value_name = "ID|FILE", env = "VERITAR_RULES", hide_env = true, help_heading = "Checks")]
     pub(crate) rules: Vec<String>,

@@ -198,21 +198,28 @@ pub(crate) fn rules(
         return Ok((named_sets.collect::<Result<_, CliError>>()?, RuleSelection::Named));
     }
 
-    // A name in addition to `auto` is the fallback for archives that no rule set recognises.
-    let fallback_names: Vec<&String> = names.iter().filter(|name| *name != "auto").collect();
-    let (fallback, selection) = match fallback_names.as_slice() {
-        [] => (None, RuleSelection::Auto),
-        [name] => (Some(find(name)?), RuleSelection::AutoOrLast),
-        _ => {
-            let message =
-                "--rules auto can be combined with only one other rule set, which applies if no built-in rules match";
-            return Err(CliError::Usage(message.to_owned()));
+    let mut fallback = None;
+    let mut files: Vec<Arc<RuleSet>> = Vec::new();
+    for name in names.iter().filter(|name| *name != "auto") {
+        let set = find(name)?;
+        if find_built_in(name).is_some() {
+            if fallback.replace(set).is_some() {
+                let message =
+                    "--rules auto can be combined with only one built-in rule set, which applies if no other matches";
+                return Err(CliError::Usage(message.to_owned()));
+            }
+        } else if files.iter().any(|file| file.id() == set.id()) {
+            return Err(CliError::Usage(format!("two rule files have the ID {}; give each its own `id`", set.id())));
+        } else {
+            sets.retain(|other| !Arc::ptr_eq(other, &set));
+            files.push(Arc::new(set.as_addition()));
         }
-    };
+    }
 
-    // `AutoOrLast` expects the fallback at the end of the list.
-    sets.extend(fallback);
-    Ok((sets, selection))
+    // `AutoOrLast` expects the fallback at the end of the list. Without a built-in one, a single file is the fallback.
+    let has_fallback = fallback.is_some() || files.len() == 1;
+    sets.extend(files.into_iter().chain(fallback));
+    Ok((sets, if has_fallback { RuleSelection::AutoOrLast } else { RuleSelection::Auto }))
 }
 
 /// Reads all `.toml` files in `directories`. If two rule sets have the same ID, the first one is used.
@@ -265,7 +272,8 @@ fn hint_for_unknown_rules(name: &str) -> String {
         }
     };
 
-    let sets = built_in_rules().iter().filter(|set| set.product() == base && set.is_detectable());
+    let sets =
+        built_in_rules().iter().filter(|set| set.product() == base && set.is_detectable() && set.versions().is_some());
     let versions: Vec<String> = sets.map(|set| format!("{} ({})", set.id(), set.title())).collect();
     format!("did you mean {base}? It selects the right one of {}; `veritar rules list` shows all", versions.join(", "))
 }

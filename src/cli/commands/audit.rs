@@ -17,7 +17,7 @@ use veritar_io::ArchivePath;
 use veritar_report::{
     Claim, SigningKey, Summary, TextWriter, VerificationRun, write_html, write_json, write_json_pretty,
 };
-use veritar_verify::{FoundArchives, VerifyOptions};
+use veritar_verify::{FoundArchives, UnusedRuleFiles, VerifyOptions};
 
 use crate::cli::args::audit::{Audit as AuditArgs, audit_options};
 use crate::cli::args::inputs::Inputs;
@@ -79,6 +79,7 @@ pub(crate) fn run(args: &AuditArgs) -> Result<Exit, CliError> {
     }
 
     let started = Timestamp::now();
+    let unused_rules = UnusedRuleFiles::new(&verifying.rules);
     let run = (!args.merge).then(|| prepare_run(args, &collection, verifying, results.as_ref())).transpose()?;
     let results = results.as_deref();
     add_records(&mut collection, args, run.as_ref(), results, signals.as_ref())?;
@@ -95,7 +96,9 @@ pub(crate) fn run(args: &AuditArgs) -> Result<Exit, CliError> {
     let keys = &args.reading.keys;
     let secret_options = (keys.passphrase_file.len() > 1 || keys.secret_key.len() > 1).then(|| restore_options(keys));
     let sources = AuditSources { results, rehearsals: Some(&rehearsals), members: Some(members), secret_options };
-    report(args, collection.audit(&sources)?, results, reports, started)
+    let audited = collection.audit(&sources)?;
+    audit_run::warn_about_unused_rules(unused_rules, &audited.records);
+    report(args, audited, results, reports, started)
 }
 
 /// Prints the warnings, writes the reports, and returns the exit code.
@@ -164,6 +167,10 @@ fn check_names(args: &AuditArgs, audit: &Audit, records: &[ArchiveRecord]) -> Re
     }
     // A site may set these once for all its directories, which must not cause a mail every night.
     if !args.reading.effort.quiet {
+        let skips_rules = |record: &ArchiveRecord| !record.is_deleted && record.facts().skips_product_rules;
+        if !args.checks.rules.iter().any(|name| name == "none") && records.iter().any(skips_rules) {
+            output::print_note("the built-in rules of products were skipped; `--rules auto` adds them");
+        }
         for name in &audit.series.unknown_items {
             let name = escaped(name.as_bytes());
             output::print_warning(&format!(

@@ -15,13 +15,13 @@ use veritar_history::{Baseline, ItemChoices, Loss, Sighting, short_name, stable_
 use veritar_io::ArchivePath;
 use veritar_report::ArchiveReport;
 use veritar_verify::{Error, Verdict, Verification, VerifyOptions};
-use veritar_verify::{HashAlgorithms, PathFilter, SurveyRequest};
+use veritar_verify::{HashAlgorithms, RequiredPattern, SurveyRequest, UnusedRuleFiles};
 
 use crate::cli::args::archive_path::path_parser;
 use crate::cli::args::given_records::GivenRecords;
 use crate::cli::args::inputs::Inputs;
 use crate::cli::args::options::Previous;
-use crate::cli::args::secrets::{Secrets, SharedSecrets};
+use crate::cli::args::secrets::{Secrets, SharedSecrets, typed_secret_options};
 use crate::cli::args::values::duration;
 use crate::cli::args::{CheckArgs, ItemArgs, ReadArgs, ReportArgs, SearchArgs, options};
 use crate::cli::read::batch::Batch;
@@ -29,6 +29,7 @@ use crate::cli::read::search;
 use crate::cli::reports::Reports;
 use crate::cli::reports::run_log::RunLog;
 use crate::cli::terminal::exit::{CliError, Exit};
+use crate::cli::terminal::output;
 use crate::cli::terminal::signals::Signals;
 use crate::cli::terminal::url_secrets::without_url_secrets;
 
@@ -132,6 +133,18 @@ fn accepting_command(typed: &[OsString]) -> String {
     format!("veritar {}", words.join(" "))
 }
 
+/// Returns the options with which a suggested command opens `archive`, unless they cannot be repeated.
+fn reading_options(typed: &ReadArgs, archive: &ArchivePath) -> Option<String> {
+    let keys = &typed.keys;
+    let has_other_secret = keys.passphrase_command.is_some() || keys.passphrase_fd.is_some();
+    let has_other_options = !typed.inside.is_empty() || typed.allow_unauthenticated || !typed.certificate.is_empty();
+    if has_other_secret || has_other_options || !archive.can_be_read_again() {
+        return None;
+    }
+    let options = typed_secret_options(keys);
+    Some(if options.is_empty() { options } else { format!(" {options}") })
+}
+
 /// Returns what the previous backup contained, unless it is damaged or cannot be decrypted.
 fn baseline_of(path: &Path, previous: Previous, batch: &Batch) -> Option<Baseline> {
     let (archive, census) = match previous {
@@ -185,9 +198,9 @@ pub(crate) fn run(args: &Verify, typed: &[OsString]) -> Result<Exit, CliError> {
     let mut options = options::verify_options(&args.checks, &args.reading, args.at.as_deref())?;
     let mut survey = SurveyRequest::default();
     for pattern in &args.require {
-        let filter = PathFilter::new(std::slice::from_ref(pattern), &[])
-            .map_err(|invalid| CliError::Usage(format!("--require: {invalid}")))?;
-        survey.required.push((pattern.clone(), Arc::new(filter)));
+        let pattern =
+            RequiredPattern::new(pattern).map_err(|invalid| CliError::Usage(format!("--require: {invalid}")))?;
+        survey.required.push(pattern);
         options = options.allow_unknown();
     }
     let (previous_bytes, previous) = args.previous.as_deref().map(options::previous).transpose()?.unzip();
@@ -253,6 +266,7 @@ pub(crate) fn run(args: &Verify, typed: &[OsString]) -> Result<Exit, CliError> {
     let choices = args.items.choices();
     let baseline =
         args.previous.as_deref().zip(previous).and_then(|(path, previous)| baseline_of(path, previous, &batch));
+    let mut unused_rules = UnusedRuleFiles::new(&options.rules);
     batch.verify(&args.reading.effort, signals.as_ref(), |path, verified| {
         unverified_count -= 1;
         match verified.outcomes {
@@ -263,7 +277,13 @@ pub(crate) fn run(args: &Verify, typed: &[OsString]) -> Result<Exit, CliError> {
                 if let (Some(baseline), Some(outcome)) = (&baseline, outcomes.last_mut()) {
                     add_losses(baseline, outcome, &choices, &options);
                 }
-                for outcome in outcomes {
+                for mut outcome in outcomes {
+                    for rules in &outcome.rules {
+                        unused_rules.add_applied(&rules.id, &rules.product);
+                    }
+                    if outcome.contents.vendor_check.is_some() {
+                        outcome.contents.reading_options = reading_options(&args.reading, path);
+                    }
                     log.add(ArchiveReport::Outcome(Box::new(outcome)), Some(verified.time));
                 }
             }
@@ -278,6 +298,9 @@ pub(crate) fn run(args: &Verify, typed: &[OsString]) -> Result<Exit, CliError> {
         if log.is_abandoned() { ControlFlow::Break(()) } else { ControlFlow::Continue(()) }
     });
 
+    for warning in unused_rules.warnings() {
+        output::print_warning(&warning);
+    }
     if let Some(age) = greatest_accepted_age
         && !is_single
     {

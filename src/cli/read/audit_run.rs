@@ -15,7 +15,7 @@ use veritar_history::SeriesTables;
 use veritar_history::document::{ArchiveRecord, Overall, Unverified};
 use veritar_io::{ArchivePath, is_in_cold_storage};
 use veritar_report::{ArchiveReport, Summary};
-use veritar_verify::{Exclusions, FoundArchives, Progress, StoredList, SurveyRequest, VerifyOptions};
+use veritar_verify::{Exclusions, FoundArchives, Progress, StoredList, SurveyRequest, UnusedRuleFiles, VerifyOptions};
 
 use super::batch::{Batch, for_each_archive};
 use super::search;
@@ -192,6 +192,16 @@ impl AuditRun {
             }
         }
         AuditAttempt::Verified(record)
+    }
+}
+
+/// Warns about each rule file that has applied to none of the archives.
+pub(crate) fn warn_about_unused_rules(mut unused: UnusedRuleFiles, records: &[ArchiveRecord]) {
+    for rules in records.iter().filter(|record| !record.is_deleted).flat_map(|record| &record.rules) {
+        unused.add_applied(&rules.id, &rules.product);
+    }
+    for warning in unused.warnings() {
+        output::print_warning(&warning);
     }
 }
 

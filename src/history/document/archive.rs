@@ -97,6 +97,9 @@ pub struct ArchiveRecord {
     pub relaxed: Vec<String>,
     /// The rule sets that were applied.
     pub rules: Vec<Rule>,
+    /// The rules that did not apply: a file that was given beside `auto`, or the built-in rules that a file replaced.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub unapplied_rules: Vec<String>,
     /// The findings of the verification.
     pub findings: Vec<Finding>,
     /// The kinds of product data that the archive does or does not contain.

@@ -11,7 +11,9 @@ use schemars::JsonSchema;
 use serde::{Deserialize, Deserializer, Serialize};
 use veritar_core::code::Severity;
 
-use super::{ArchiveRecord, ChainPosition, Job, KeptArchive, Overall, ReceiptSummary, Report, Scope, Tool, parse_json};
+use super::{
+    ArchiveRecord, ChainPosition, Job, KeptArchive, Overall, ReceiptSummary, Report, Rule, Scope, Tool, parse_json,
+};
 use crate::baseline::Baseline;
 use crate::facts::ChainLink;
 use crate::level::PathSample;
@@ -305,7 +307,8 @@ impl Receipt {
                 let facts = Some(archive.facts().into_owned());
                 let databases = std::mem::take(&mut archive.databases);
                 let ArchiveRecord { bytes, accounts, .. } = *archive;
-                *archive = ArchiveRecord { bytes, accounts, databases, facts, ..ArchiveRecord::default() };
+                let rules = archive.rules.drain(..).map(|Rule { id, .. }| Rule { id, ..Rule::default() }).collect();
+                *archive = ArchiveRecord { bytes, accounts, databases, facts, rules, ..ArchiveRecord::default() };
             }
         }
         self

@@ -66,6 +66,12 @@ pub struct Facts {
     /// The codes of the signs that the user has declared harmless, by lowering them to `info`.
     #[serde(skip_serializing_if = "BTreeSet::is_empty")]
     pub harmless: BTreeSet<String>,
+    /// Whether the archive had only the vendor's check, in place of the rules of its product.
+    #[serde(rename = "only_vendor_check", skip_serializing_if = "std::ops::Not::not")]
+    pub has_only_vendor_check: bool,
+    /// Whether the user has chosen other rules in place of those of the products.
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    pub skips_product_rules: bool,
     /// The dumps and databases that the field `databases` does not list. An empty `member` is the backup itself.
     #[serde(skip_serializing_if = "Vec::is_empty", deserialize_with = "known_databases")]
     pub other_databases: Vec<Database>,

@@ -61,6 +61,17 @@ fn group_by_directory<'m>(
     directories
 }
 
+/// Returns the `members` that have the number of `certificate` in their names, or else all of them. certbot keeps
+/// `cert1.pem` and `privkey1.pem` next to their successors.
+fn counterparts<'m>(certificate: &MemberEvidence, members: &[&'m MemberEvidence]) -> Members<'m> {
+    fn number(member: &MemberEvidence) -> impl Iterator<Item = &u8> {
+        veritar_core::base_name(&member.path).iter().filter(|byte| byte.is_ascii_digit())
+    }
+    let numbered: Members<'m> =
+        members.iter().copied().filter(|member| number(member).eq(number(certificate))).collect();
+    if numbered.is_empty() || number(certificate).next().is_none() { members.to_vec() } else { numbered }
+}
+
 /// Compares every certificate with the keys and issuers in its directory. `keys` and `issuers` are `None` if no rule
 /// names such members.
 pub fn check_directories(
@@ -93,7 +104,7 @@ pub fn check_directories(
             if chain.is_empty() {
                 continue;
             }
-            for key in keys {
+            for key in counterparts(certificate, keys) {
                 for public in public_keys(&key.result.evidence) {
                     if !budget.spend(1, &mut faults) {
                         return faults;
@@ -105,7 +116,7 @@ pub fn check_directories(
             if expects_issuers && issuers.is_empty() {
                 faults.extend(missing_issuer(certificate, chain));
             }
-            for issuer in issuers {
+            for issuer in counterparts(certificate, issuers) {
                 let issuer_certificates = certificates_in(&issuer.result.evidence);
                 if issuer_certificates.is_empty() {
                     continue;

@@ -86,6 +86,7 @@ fn outcome_record(outcome: &Verification) -> ArchiveRecord {
         accounts: outcome.totals.map(accounts),
         relaxed: outcome.relaxed.clone(),
         rules: outcome.rules.iter().map(rule).collect(),
+        unapplied_rules: outcome.contents.unapplied_rules.clone(),
         findings: outcome.findings.iter().map(Into::into).collect(),
         coverage: outcome.coverage.iter().map(coverage).collect(),
         ..ArchiveRecord::default()

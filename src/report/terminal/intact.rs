@@ -21,11 +21,12 @@ use crate::text::{
     DIMMED, RESTORE_ADVICE, YELLOW, describe_parts, doubt, doubting_warning, has_no_checksums, relies_on_receipt,
     styled_verdict,
 };
+use crate::vendor::{vendor_result, write_vendor_check};
 
 /// The line counts below apply to a terminal of this width. A narrower one gets more lines for the same text.
 const USUAL_WIDTH: usize = 80;
 
-/// The most lines that follow the verdict on an archive that passes.
+/// The most lines that follow the verdict on an archive that passes, apart from the rows `skipped` and `vendor`.
 const PASS_LINES: usize = 5;
 
 /// The name of the archive is never shortened to fewer characters than this.
@@ -57,6 +58,12 @@ pub(super) fn write_pass(out: &mut dyn TextWriter, outcome: &Verification) -> io
 
     // One complete warning is more useful than the beginnings of several, so each gets two lines before the next one.
     let mut free_lines = PASS_LINES.saturating_sub(rows.len());
+    // These rows must not displace a warning.
+    if !outcome.contents.unapplied_rules.is_empty() {
+        let rules: Vec<String> = outcome.contents.unapplied_rules.iter().map(|rules| escaped_message(rules)).collect();
+        rows.push(Row { max_lines: rules.len() + 1, ..Row::new("skipped", &rules) });
+    }
+    rows.extend(vendor_result(outcome).map(|result| Row { max_lines: 2, ..Row::new("vendor", &[result]) }));
     let advice = outcome
         .findings
         .iter()
@@ -117,7 +124,8 @@ pub(super) fn write_unknown(out: &mut dyn TextWriter, outcome: &Verification) ->
 
     let rows = vec![Row::new("checked", &checks_made(outcome)), Row::new("not checked", &not_checked(outcome))];
     // The rows get no further lines, because the caller adds two with the next step.
-    write_rows(out, rows, 0)
+    write_rows(out, rows, 0)?;
+    write_vendor_check(out, outcome)
 }
 
 fn warnings(outcome: &Verification) -> Vec<&Finding> {

@@ -19,6 +19,7 @@ use crate::prose::TextWriter;
 use crate::text::{
     DIMMED, NO_FIX, deciding_finding, doubting_warning, label, location, styled_verdict, write_location, write_message,
 };
+use crate::vendor::write_vendor_check;
 
 /// The most findings that are shown for one archive.
 const MAX_SHOWN: usize = 10;
@@ -68,7 +69,8 @@ pub fn write_problems(out: &mut dyn TextWriter, outcome: &Verification) -> io::R
 
     let is_shown = |finding: &Finding| shown.iter().any(|other| std::ptr::eq(*other, finding));
     let hidden = outcome.findings.iter().filter(|finding| !is_shown(finding) && !is_symptom(finding));
-    write_hidden_counts(out, &hidden.collect::<Vec<_>>())
+    write_hidden_counts(out, &hidden.collect::<Vec<_>>())?;
+    write_vendor_check(out, outcome)
 }
 
 fn write_hidden_counts(out: &mut dyn TextWriter, hidden: &[&Finding]) -> io::Result<()> {

@@ -101,8 +101,7 @@ impl Checker<'_> {
         table.finish();
     }
 
-    /// Makes a missing end marker and trailing data errors, as they are without any rules. A file that states its
-    /// `product` has to ask for that itself, because released versions have read it that way.
+    /// Makes a missing end marker and trailing data errors, as they are with `--rules none`.
     pub(super) fn require_intact_end(&mut self) {
         for key in ["end-marker", "trailing-data"] {
             let policy = FindingOverrides { severity: Some(Severity::Error), ..FindingOverrides::default() };

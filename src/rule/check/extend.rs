@@ -11,6 +11,7 @@ use std::collections::HashSet;
 use std::sync::Arc;
 
 use super::{Checker, RULES, RuleTable, unused};
+use crate::catalog::{ARCHIVE_ONLY, find_built_in};
 use crate::kind::RuleKind;
 use crate::parse::RuleSetResolver;
 use crate::set::{RootRule, RuleSetContent};
@@ -98,6 +99,10 @@ impl Checker<'_> {
         }
         if !self.problems.is_empty() {
             return None;
+        }
+
+        if self.set.base.is_none() && !self.has_built_in_id() && self.set.archive.min_entries.is_none() {
+            self.set.archive.min_entries = find_built_in(ARCHIVE_ONLY).and_then(|set| set.archive.min_entries.clone());
         }
 
         let warnings = self.warnings;

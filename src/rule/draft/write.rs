@@ -87,7 +87,7 @@ fn write_archive(out: &mut String, info: &DraftInfo) {
         (
             info.has_end_marker,
             r#"end-marker = "required""#,
-            "# There is no complete end-of-archive marker. Find out why.",
+            r#"end-marker = "recommended"   # There is no complete end marker. Find out why."#,
         ),
         (
             info.no_trailing_data,

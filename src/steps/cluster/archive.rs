@@ -7,6 +7,7 @@ use std::fmt;
 
 use veritar_core::{LayerFormat, OpensslOptions, Protection, shell_quoted};
 use veritar_history::PackagingLayer;
+use veritar_history::cluster::{AuditedArchive as _, PartKind};
 use veritar_history::document::{ArchiveRecord, Layer};
 
 use super::download;
@@ -38,6 +39,28 @@ fn decryption_options(archive: &ArchiveRecord) -> Vec<String> {
     let stated = archive.layers.iter().find_map(|layer| layer.details.get(OpensslOptions::STATED_DETAIL));
     let openssl = stated.map(|stated| format!("--openssl-enc {}", shell_quoted(stated)));
     options.into_iter().map(str::to_owned).chain(openssl).collect()
+}
+
+/// Returns the commands that pass a backup of UCP or DTR to the product's `restore`. A backup that was packed with its
+/// parent directory is repacked first, and completely, because the product deletes its data before it reads.
+pub(super) fn pass_to_product(archive: &ArchiveRecord, restore: &str) -> String {
+    let rules = archive.rules.iter().filter(|rules| matches!(&*rules.product, "ucp" | "dtr"));
+    let mut roots = rules.filter_map(|rules| rules.root.clone()?.into_bytes().ok());
+    let Some(parent) = roots.find(|root| !root.is_empty()) else { return pipe(archive, restore) };
+
+    let parent = shell_quoted(&String::from_utf8_lossy(&parent));
+    // UCP begins its paths with `./`, and DTR does not.
+    let members = if archive.part() == Some(PartKind::Ucp) { "./*" } else { "*" };
+    let commands = [
+        "repack=$(mktemp -d)".to_owned(),
+        r#"trap 'rm -rf "$repack"' EXIT"#.to_owned(),
+        extract(archive, "", &r#""$repack/files""#),
+        format!(
+            r#"(cd "$repack/files"/{parent} && tar --exclude '._*' --exclude .DS_Store -cf - {members}) > "$repack/backup.tar""#
+        ),
+        format!(r#"{restore} < "$repack/backup.tar""#),
+    ];
+    commands.join("\n")
 }
 
 /// Returns a pipeline that passes the decoded tar in `archive` to the standard input of `consumer`.
@@ -156,7 +179,7 @@ pub(super) const FIND_ROOT: [&str; 2] = ["root=$(docker info --format '{{.Docker
 /// The member keeps its path below `target`, and the caller moves it from there. `--strip-components` cannot do that,
 /// because it would lose the mode and owner of the directory, and because the record does not say whether the paths in
 /// the archive begin with `./`.
-pub(super) fn extract(archive: &ArchiveRecord, member: &str, target: &RestorePath) -> String {
+pub(super) fn extract(archive: &ArchiveRecord, member: &str, target: &dyn fmt::Display) -> String {
     let mut words = vec!["veritar extract".to_owned(), shell_quoted(&download::local_path(archive))];
     if !member.is_empty() {
         words.push(shell_quoted(&crate::without_leading_dash(member)));

@@ -199,7 +199,7 @@ fn restore(dtr: &ArchiveRecord, set: ClusterRestore<'_>, storage: &Storage<'_>) 
         QUESTIONS.map(|(name, question)| format!(r#"test -n "${name}" || {{ read {question} {name}; echo; }}"#)),
     );
     commands.push(format!("export {}", QUESTIONS.map(|(name, _)| name).join(" ")));
-    commands.push(archive::pipe(dtr, &run));
+    commands.push(archive::pass_to_product(dtr, &run));
     Step {
         action: format!(
             "Restore the metadata of DTR, on {}",

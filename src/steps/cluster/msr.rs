@@ -95,7 +95,7 @@ pub(super) fn steps(metadata: &ArchiveRecord, set: ClusterRestore<'_>) -> Vec<St
     }));
     steps.push(Step {
         warning: Some("replaces all repositories, users and settings of this MSR"),
-        ..step("Restore the metadata of MSR", after_finding(archive::pipe(metadata, &restore)))
+        ..step("Restore the metadata of MSR", after_finding(archive::pass_to_product(metadata, &restore)))
     });
     steps.push(step("Register MSR with its user service again", after_finding(register)));
     steps.push(Step {

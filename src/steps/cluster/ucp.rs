@@ -46,7 +46,7 @@ pub(super) fn steps(ucp: &ArchiveRecord, set: ClusterRestore<'_>) -> Vec<Step> {
         commands.push(format!(r#"address=(); test -n "$swarm" || address=(--host-address {})"#, shell_quoted(address)));
         restore += r#" "${address[@]}""#;
     }
-    commands.push(archive::pipe(ucp, &restore));
+    commands.push(archive::pass_to_product(ucp, &restore));
 
     let uninstall = match set.swarm {
         Some(swarm) => uninstall_from_restored_swarm(ucp, swarm, set, &image),

@@ -108,7 +108,9 @@ impl DatabaseList {
         }
         let is_of_product =
             |set: &AppliedRuleSet| veritar_rule::find_built_in(&set.id).is_some() && !is_generic_rule_set(&set.id);
-        let members = if rules.iter().any(is_of_product) { Vec::new() } else { self.0 };
+        // Stored receipts list the databases of UCP in a parent directory, which would look lost if they were left out.
+        let is_in_parent = rules.iter().any(|set| set.product == "ucp" && set.root.is_some());
+        let members = if rules.iter().any(is_of_product) && !is_in_parent { Vec::new() } else { self.0 };
         let (listed, mut others): (Vec<_>, Vec<_>) =
             members.into_iter().partition(|database| database.kind.is_known_to_all_releases());
         others.extend(rules.iter().filter_map(directory_dump));

@@ -9,10 +9,8 @@ use std::sync::mpsc::{Receiver, Sender, channel};
 
 use bytes::Bytes;
 use veritar_core::{KnownSecrets, Secret, SecretProvider, to_usize};
-use veritar_io::{BufferedSource, CHUNK_BYTES, ChunkStream, JoinedThread, MemorySource};
+use veritar_io::{BufferedSource, CHUNK_BYTES, ChunkStream, JoinedThread, MemorySource, Source};
 
-use super::MemberResult;
-use super::inner_archive::{InnerArchive, not_read};
 use super::secrets::MemberSecrets;
 
 /// Members up to this size are collected in memory, because starting a thread would take longer than checking them.
@@ -21,16 +19,26 @@ const MAX_COLLECTED_BYTES: usize = 256 << 10;
 /// The number of chunks that may wait for the thread.
 const MAX_QUEUED_CHUNKS: usize = 8;
 
-/// Receives the content of a member that is verified as an inner archive.
-pub(super) enum Feed {
-    Collecting(InnerArchive, Vec<u8>),
-    Streaming(InnerThread),
+/// Code that reads a member like a separate file.
+pub(super) trait MemberReader: Send + 'static {
+    type Output: Send + 'static;
+
+    fn read(&self, source: Box<dyn Source>, secrets: &mut dyn SecretProvider) -> Self::Output;
+
+    /// Returns the result for a member that could not be read.
+    fn not_read(reason: &str) -> Self::Output;
+}
+
+/// Receives the content of a member, and passes it to a [`MemberReader`].
+pub(super) enum Feed<R: MemberReader> {
+    Collecting(R, Vec<u8>),
+    Streaming(InnerThread<R>),
     /// The thread could not be started.
     Failed(io::Error),
 }
 
-impl Feed {
-    pub(super) fn start(archive: InnerArchive, size: u64) -> Self {
+impl<R: MemberReader> Feed<R> {
+    pub(super) fn start(archive: R, size: u64) -> Self {
         let size = to_usize(size);
         if size <= MAX_COLLECTED_BYTES {
             return Self::Collecting(archive, Vec::with_capacity(size));
@@ -49,11 +57,11 @@ impl Feed {
         }
     }
 
-    pub(super) fn finish(self, secrets: &mut MemberSecrets<'_>) -> MemberResult {
+    pub(super) fn finish(self, secrets: &mut MemberSecrets<'_>) -> R::Output {
         match self {
-            Self::Collecting(archive, content) => archive.verify(Box::new(MemorySource::new(content)), secrets),
+            Self::Collecting(archive, content) => archive.read(Box::new(MemorySource::new(content)), secrets),
             Self::Streaming(stream) => stream.finish(secrets),
-            Self::Failed(error) => not_read(&format!("failed to start a thread: {error}")),
+            Self::Failed(error) => R::not_read(&format!("failed to start a thread: {error}")),
         }
     }
 }
@@ -67,23 +75,23 @@ enum Event {
 }
 
 /// The outer thread's handle to the thread that verifies the inner archive.
-pub(super) struct InnerThread {
+pub(super) struct InnerThread<R: MemberReader> {
     chunks: Sender<Bytes>,
     /// The number of chunks that were sent and that the inner thread has not taken yet.
     queued: usize,
     /// The channel is closed when the thread ends.
     events: Receiver<Event>,
     /// This field is dropped last, because the thread may be waiting for a chunk or for the answer to an event.
-    thread: JoinedThread<MemberResult>,
+    thread: JoinedThread<R::Output>,
 }
 
-impl InnerThread {
-    fn start(archive: InnerArchive) -> io::Result<Self> {
+impl<R: MemberReader> InnerThread<R> {
+    fn start(archive: R) -> io::Result<Self> {
         let (chunks, queue) = channel();
         let (event_sender, events) = channel();
         let thread = JoinedThread::spawn("inner-archive", move || {
             let source = BufferedSource::new(Queue { chunks: queue, events: event_sender.clone() });
-            archive.verify(Box::new(source), &mut OuterSecrets(event_sender))
+            archive.read(Box::new(source), &mut OuterSecrets(event_sender))
         })?;
         Ok(Self { chunks, queued: 0, events, thread })
     }
@@ -102,14 +110,14 @@ impl InnerThread {
         self.queued += 1;
     }
 
-    fn finish(self, secrets: &mut MemberSecrets<'_>) -> MemberResult {
+    fn finish(self, secrets: &mut MemberSecrets<'_>) -> R::Output {
         drop(self.chunks);
         for event in self.events {
             if let Event::NeedsSecrets(reply) = event {
                 let _ = reply.send(secrets.fetch().clone());
             }
         }
-        self.thread.join().unwrap_or_else(|error| not_read(&error.to_string()))
+        self.thread.join().unwrap_or_else(|error| R::not_read(&error.to_string()))
     }
 }
 

@@ -18,6 +18,7 @@ use veritar_io::{CHUNK_BYTES, MemorySource, Source};
 use veritar_probe::ContentFault;
 use veritar_rule::{ARCHIVE_ONLY, RuleSelection, built_in_rules, find_built_in};
 
+use super::feed::MemberReader;
 use super::no_backup::{self, ZeroRun};
 use super::{ContentCounts, MemberResult, databases};
 use crate::archive::Archive;
@@ -108,15 +109,27 @@ pub(super) struct InnerArchive {
     pub(super) sqlite_log_bytes: u64,
 }
 
-impl InnerArchive {
+impl MemberReader for InnerArchive {
+    type Output = MemberResult;
+
+    fn not_read(reason: &str) -> MemberResult {
+        not_read(reason)
+    }
+
     /// Verifies the member, whose bytes come from `source`.
-    pub(super) fn verify(&self, source: Box<dyn Source>, secrets: &mut dyn SecretProvider) -> MemberResult {
+    fn read(&self, source: Box<dyn Source>, secrets: &mut dyn SecretProvider) -> MemberResult {
         let result = match self.kind {
             // The member may be random data that only resembles a layer, which must not cause a request for a secret.
             ContentKind::PossibleLayer => self.try_verify(source, &mut KnownSecrets::default()),
             _ => self.try_verify(source, secrets),
         };
         result.unwrap_or_else(|error| not_read(&error.to_string()))
+    }
+}
+
+impl InnerArchive {
+    pub(super) fn restore_time(&self) -> Option<i64> {
+        self.options.base.read.effective_restore_time()
     }
 
     /// Whether the member is one intact layer around at most `max_bytes` of data that need no further check.
@@ -144,7 +157,12 @@ impl InnerArchive {
         check().unwrap_or(false)
     }
 
-    fn try_verify(&self, source: Box<dyn Source>, secrets: &mut dyn SecretProvider) -> Result<MemberResult, Error> {
+    /// Opens the layers of the member.
+    pub(super) fn open(
+        &self,
+        source: Box<dyn Source>,
+        secrets: &mut dyn SecretProvider,
+    ) -> Result<ArchiveReader, Error> {
         let mut options = self.options.base.read.clone();
         options.limits = options.limits.with_budget(self.budget.clone());
         options.limits.sqlite_log_bytes = self.sqlite_log_bytes;
@@ -153,9 +171,12 @@ impl InnerArchive {
         if !is_named_like_backup {
             options.limits.ratio_after_bytes = options.limits.ratio_after_bytes.min(MAX_RATIO_AFTER_BYTES);
         }
+        ArchiveReader::open_layers(Archive::of_member(source), &options, secrets, GzipDecoding::Sequential)
+    }
 
-        let mut reader =
-            ArchiveReader::open_layers(Archive::of_member(source), &options, secrets, GzipDecoding::Sequential)?;
+    fn try_verify(&self, source: Box<dyn Source>, secrets: &mut dyn SecretProvider) -> Result<MemberResult, Error> {
+        let mut reader = self.open(source, secrets)?;
+        let name = FileName::new(&self.path);
         let name = if reader.formats().is_empty() { name } else { name.inside_layers() };
         let is_decrypted = reader.formats().iter().any(|format| format.can_encrypt());
         let head = reader.peek(HEAD_BYTES)?;
@@ -379,7 +400,7 @@ pub(super) fn not_read(reason: &str) -> MemberResult {
     result
 }
 
-fn to_fault(finding: Finding) -> ContentFault {
+pub(super) fn to_fault(finding: Finding) -> ContentFault {
     let Finding { code, severity, message, location, .. } = finding;
     let message = match &location.entry {
         Some(path) => format!("inner archive, member {}: {message}", escaped_short(path)),

@@ -11,6 +11,7 @@
 
 mod counts;
 mod databases;
+mod decoded_probes;
 mod deferred;
 mod feed;
 mod hollow;
@@ -36,7 +37,8 @@ use veritar_probe::{
 use crate::duplicity::ChangeList;
 use crate::options::VerifyOptions;
 use crate::split::is_part_member;
-use feed::Feed;
+use decoded_probes::DecodedProbes;
+use feed::{Feed, MemberReader as _};
 use inner_archive::{InnerArchive, InnerOptions, not_read};
 use no_backup::ZeroRun;
 use secrets::MemberSecrets;
@@ -106,6 +108,7 @@ pub(crate) struct ContentCheck<'s> {
     /// The first bytes of the member, if they come in several pieces.
     head: Vec<u8>,
     state: CheckState,
+    probes: Option<Box<DecodedProbes>>,
 }
 
 enum CheckState {
@@ -117,7 +120,7 @@ enum CheckState {
     /// and for SQL of an unknown writer.
     Probing(Box<dyn Probe>, Option<SingleFile>),
     /// The member is compressed, encrypted or an archive.
-    Opening(Box<Feed>),
+    Opening(Box<Feed<InnerArchive>>),
     /// The member begins with zeros, which are being counted.
     CountingZeros(ZeroRun),
     /// The result is known, and the remaining content is ignored.
@@ -137,6 +140,7 @@ impl<'s> ContentCheck<'s> {
             wanted_decoded_bytes: 0,
             head: Vec::new(),
             state: CheckState::Idle,
+            probes: None,
         }
     }
 
@@ -168,10 +172,15 @@ impl<'s> ContentCheck<'s> {
 
     /// Processes the next piece of the content.
     pub(crate) fn data(&mut self, bytes: &[u8]) {
+        self.check(bytes);
+        self.pass_to_probes(bytes);
+    }
+
+    fn check(&mut self, bytes: &[u8]) {
         match &mut self.state {
             CheckState::AwaitingHead(needed) if self.head.is_empty() && bytes.len() >= *needed => {
                 self.state = self.decide(bytes);
-                self.data(bytes);
+                self.check(bytes);
             }
             CheckState::AwaitingHead(needed) => {
                 self.head.extend_from_slice(bytes);
@@ -188,12 +197,18 @@ impl<'s> ContentCheck<'s> {
 
     /// Processes a hole of a sparse member.
     pub(crate) fn hole(&mut self, bytes: u64) {
+        if self.probes.is_some() {
+            for piece in zeros(bytes) {
+                self.pass_to_probes(&piece);
+            }
+        }
+
         let mut left = bytes;
         for piece in zeros(bytes) {
             match &mut self.state {
                 CheckState::Idle | CheckState::Decided(_) => return,
                 CheckState::CountingZeros(run) => return run.add_zeros(left),
-                _ => self.data(&piece),
+                _ => self.check(&piece),
             }
             left = left.saturating_sub(to_u64(piece.len()));
         }
@@ -224,7 +239,7 @@ impl<'s> ContentCheck<'s> {
     pub(crate) fn check_deferred(&mut self, member: SmallGzip) -> MemberResult {
         let source = Box::new(MemorySource::new(member.content));
         match self.limits.budget().open_inner() {
-            Ok(budget) => InnerArchive { budget, ..member.archive }.verify(source, &mut self.secrets),
+            Ok(budget) => InnerArchive { budget, ..member.archive }.read(source, &mut self.secrets),
             Err(reason) => not_read(&reason),
         }
     }
@@ -278,7 +293,7 @@ impl<'s> ContentCheck<'s> {
     fn decide_by_collected_head(&mut self) {
         let head = std::mem::take(&mut self.head);
         self.state = self.decide(&head);
-        self.data(&head);
+        self.check(&head);
         self.head = head;
     }
 
@@ -309,7 +324,7 @@ impl<'s> ContentCheck<'s> {
             }
             (_, Treatment::Check) => {
                 if self.secrets.ordinary_tries.is_some() {
-                    self.secrets.begin_member(name.inside_layers().promise().is_backup());
+                    self.secrets.begin_member(self.probes.is_some() || name.inside_layers().promise().is_backup());
                 }
                 self.open_inner(kind)
             }
@@ -318,18 +333,21 @@ impl<'s> ContentCheck<'s> {
     }
 
     fn open_inner(&self, kind: ContentKind) -> CheckState {
-        let budget = match self.limits.budget().open_inner() {
-            Ok(budget) => budget,
-            Err(reason) => return CheckState::Decided(not_read(&reason)),
-        };
-        let archive = InnerArchive {
-            path: self.path.clone(),
+        match self.inner_archive(&self.path, kind) {
+            Ok(archive) => CheckState::Opening(Box::new(Feed::start(archive, self.size))),
+            Err(reason) => CheckState::Decided(not_read(&reason)),
+        }
+    }
+
+    /// Prepares to open the member at `path`. The error says which limit prevents that.
+    fn inner_archive(&self, path: &[u8], kind: ContentKind) -> Result<InnerArchive, String> {
+        Ok(InnerArchive {
+            path: path.to_vec(),
             kind,
             options: Arc::clone(&self.inner_options),
-            budget,
+            budget: self.limits.budget().open_inner()?,
             wanted_decoded_bytes: self.wanted_decoded_bytes,
             sqlite_log_bytes: self.limits.sqlite_log_bytes.saturating_sub(self.held_bytes),
-        };
-        CheckState::Opening(Box::new(Feed::start(archive, self.size)))
+        })
     }
 }

@@ -11,8 +11,8 @@ use required::RequiredPaths;
 use sizes::Sizes;
 
 pub use cluster::ClusterObjects;
-pub use required::RequiredPattern;
 pub use sizes::SizedPath;
+pub use veritar_rule::RequiredPattern;
 
 /// Selects the information that a verification collects in addition to its verdict.
 #[derive(Debug, Clone, Default)]

@@ -1,37 +1,32 @@
 //! Checks that patterns match files with content.
 
 use std::collections::HashSet;
-use std::sync::Arc;
 
 use veritar_core::{Entry, EntryKind, Finding, Location, clipped_path, code, escaped_short, normalized};
 use veritar_history::{RequiredFiles, RequiredMatches};
-
-use crate::compare::members::PathFilter;
+use veritar_rule::{RequiredMatcher, RequiredPattern};
 
 /// With more empty files than this, no hard link counts as content.
 const MAX_EMPTY_FILES: usize = 1 << 20;
 
 struct Requirement {
-    pattern: String,
-    filter: Arc<PathFilter>,
+    pattern: RequiredPattern,
     matches: RequiredMatches,
     first_match: Option<String>,
 }
 
-/// A pattern as typed and compiled.
-pub type RequiredPattern = (String, Arc<PathFilter>);
-
 pub(super) struct RequiredPaths {
     requirements: Vec<Requirement>,
+    matcher: RequiredMatcher,
     /// The hashes of the paths of members without content.
     empty: HashSet<u64>,
 }
 
 impl RequiredPaths {
     pub(super) fn new(patterns: Vec<RequiredPattern>) -> Self {
-        let requirement =
-            |(pattern, filter)| Requirement { pattern, filter, matches: RequiredMatches::default(), first_match: None };
-        Self { requirements: patterns.into_iter().map(requirement).collect(), empty: HashSet::new() }
+        let matcher = RequiredMatcher::new(&patterns);
+        let requirement = |pattern| Requirement { pattern, matches: RequiredMatches::default(), first_match: None };
+        Self { requirements: patterns.into_iter().map(requirement).collect(), matcher, empty: HashSet::new() }
     }
 
     pub(super) fn add_entry(&mut self, path: &[u8], entry: &Entry<'_>) {
@@ -48,18 +43,23 @@ impl RequiredPaths {
     }
 
     pub(super) fn add_file(&mut self, path: &[u8], has_content: bool) {
-        if !has_content && !self.requirements.is_empty() && self.empty.len() < MAX_EMPTY_FILES {
+        if self.requirements.is_empty() {
+            return;
+        }
+        if !has_content && self.empty.len() < MAX_EMPTY_FILES {
             self.empty.insert(self.hash(path));
         }
-        for requirement in self.requirements.iter_mut().filter(|requirement| requirement.filter.matches(path)) {
+        for index in self.matcher.matches(path) {
+            let Some(requirement) = self.requirements.get_mut(index) else { continue };
             let path = clipped_path(path);
             requirement.first_match.get_or_insert_with(|| escaped_short(path));
-            requirement.matches.add(path, has_content);
+            requirement.matches.add(path, has_content && requirement.pattern.accepts_content_of(path));
         }
     }
 
     pub(super) fn add_unchanged(&mut self, path: &[u8]) {
-        for requirement in self.requirements.iter_mut().filter(|requirement| requirement.filter.matches(path)) {
+        for index in self.matcher.matches(path) {
+            let Some(requirement) = self.requirements.get_mut(index) else { continue };
             requirement.matches.unchanged.add(clipped_path(path));
         }
     }
@@ -70,13 +70,13 @@ impl RequiredPaths {
 
     /// Forgets all members so far.
     pub(super) fn clear(&mut self) {
-        *self = Self::new(self.requirements.drain(..).map(|own| (own.pattern, own.filter)).collect());
+        *self = Self::new(self.requirements.drain(..).map(|own| own.pattern).collect());
     }
 
     pub(super) fn matches(&self) -> RequiredFiles {
         let mut files = RequiredFiles::default();
         for requirement in &self.requirements {
-            files.insert(&requirement.pattern, requirement.matches.clone());
+            files.insert(requirement.pattern.as_str(), requirement.matches.clone());
         }
         files
     }
@@ -89,7 +89,7 @@ impl RequiredPaths {
 
 impl Requirement {
     fn finding(&self) -> Finding {
-        let pattern = escaped_short(self.pattern.as_bytes());
+        let pattern = escaped_short(self.pattern.as_str().as_bytes());
         let message = match &self.first_match {
             Some(path) => format!("--require {pattern} matches {path}, but no file with content"),
             None => format!("--require {pattern} matches no member"),

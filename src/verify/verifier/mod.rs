@@ -229,6 +229,13 @@ impl<'s> Verifier<'s> {
         self.survey = Survey::of(request);
     }
 
+    /// Compares the members with the checksum lists among them, whatever the rules are.
+    pub(crate) fn compare_any_list(&mut self) {
+        if self.single_file.is_none() {
+            self.evaluator.compare_any_list();
+        }
+    }
+
     /// Keeps the digests of all members.
     pub(crate) fn list_members(&mut self) {
         self.members = Some(Vec::new());
@@ -293,6 +300,7 @@ impl<'s> Verifier<'s> {
             }),
         );
         self.content_check.keep_decoded_start(self.probes.wanted_decoded_bytes());
+        self.content_check.begin_probes(entry.path, size, requests);
     }
 
     /// Whether the content of the current member is passed to the hasher.

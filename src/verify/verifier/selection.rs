@@ -28,8 +28,8 @@ pub(crate) struct SelectionVerifier<'s> {
 
 impl<'s> SelectionVerifier<'s> {
     pub(crate) fn new(mut verifier: Verifier<'s>, lists: ListComparison) -> Self {
-        if lists == ListComparison::Now && verifier.single_file.is_none() {
-            verifier.evaluator.compare_any_list();
+        if lists == ListComparison::Now {
+            verifier.compare_any_list();
         }
         verifier.secret_members.is_skipped = true;
         Self { hole_bytes: verifier.limits.hole_bytes, verifier, is_checked: false }

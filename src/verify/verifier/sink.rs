@@ -176,7 +176,8 @@ impl Sink for Verifier<'_> {
         let CurrentMember { requests, path, offset, waiting } = std::mem::take(&mut self.current);
         let needs_digest = waiting == Waiting::ProbeResults;
         if needs_digest || !requests.is_empty() {
-            let results: Vec<_> = requests.into_iter().zip(self.probes.end(is_complete)).collect();
+            let mut results: Vec<_> = requests.into_iter().zip(self.probes.end(is_complete)).collect();
+            self.content_check.end_probes(&mut results);
             for (_, result) in &results {
                 self.evaluator.files().note_lists(result);
                 self.facts.census.add_probed(&path, result);

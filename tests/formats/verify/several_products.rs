@@ -59,8 +59,9 @@ fn two_backups_get_the_worse_of_their_verdicts() {
     let passes = |backup: &Backup| backup.outcome.verdict == Verdict::Pass;
     let at_top: Vec<Backup> = GOOD.iter().map(|(set, good)| Backup::new((*set).to_owned(), good())).collect();
     // Some products find their backup only at the top of an archive.
+    let must_be_alone = |backup: &Backup| matches!(backup.product(), Some("ucp" | "dtr"));
     let in_volume = GOOD.iter().map(|(set, good)| Backup::new(format!("{set} in a volume"), below("v/b", good())));
-    let in_volume: Vec<Backup> = in_volume.filter(passes).collect();
+    let in_volume: Vec<Backup> = in_volume.filter(passes).filter(|backup| !must_be_alone(backup)).collect();
     assert!(in_volume.len() >= 12, "only {} products are recognised in a directory", in_volume.len());
 
     // Some formats consist of a fixed list of members. With anything else in it, an archive is no longer of that

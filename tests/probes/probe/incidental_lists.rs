@@ -203,7 +203,7 @@ fn a_list_that_was_not_compared_is_mentioned() {
     // An absent file only causes a warning if the list names most files of a full backup.
     let (note, warning) = (("checksum/not-compared", "info"), ("checksum/missing", "warning"));
     for (arguments, count, expected) in [
-        ("--rules none backup.tar", "2 of 2", note),
+        ("--rules none backup.tar", "", ("checksum/differs", "warning")),
         ("--allow-unknown home.tar", "1 of 2", note),
         ("--allow-unknown incremental.tar", "1 of 2", note),
         ("--allow-unknown partial.tar", "1 of 2", warning),

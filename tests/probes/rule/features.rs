@@ -346,7 +346,6 @@ fn severities_of_disabled_checks_are_refused() {
     let entry = "[[entry]]\nid = \"a\"\npath = \"a\"\nwhy = \"x\"\n";
     for (archive, code, key) in [
         ("", "rule/not-encrypted", "`archive.encryption`"),
-        ("", "rule/archive-form", "`archive.end-marker` or `archive.trailing-data`"),
         ("unique = false", "entry/duplicate", "`archive.unique`"),
         ("paths = \"any\"", "entry/unsafe-path", "`archive.paths`"),
     ] {

@@ -236,10 +236,11 @@ fn built_in_files_and_the_template_are_valid() {
         let set = parse_rules(name, text, &Limits::default()).unwrap_or_else(|errors| panic!("{errors}"));
         assert_eq!(set.text(), *text);
         assert_eq!(set.warnings(), [], "{name}");
-        assert_eq!(set.is_detectable(), !BASES.contains(name), "{name}");
+        let is_vendor_check = name.starts_with("vendor-");
+        assert_eq!(set.is_detectable(), !BASES.contains(name) && !is_vendor_check, "{name}");
         assert!(!set.sources().is_empty(), "{name} names no source");
         let is_about_members = set.id() != ARCHIVE_ONLY && set.declines().is_none();
-        assert!(set.rule_ids().count() > 1 || !is_about_members, "{name}");
+        assert!(set.rule_ids().count() > 1 || is_vendor_check || !is_about_members, "{name}");
     }
     assert_eq!(built_in_rules().len(), BUILT_IN_FILES.len());
     for (set, (name, _)) in built_in_rules().iter().zip(BUILT_IN_FILES) {
@@ -755,7 +756,8 @@ fn policies_for_the_whole_archive_are_checked() {
 fn missing_members_are_not_reported_for_incomplete_archives() {
     let members = ucp()[..10].to_vec();
     let facts = ArchiveFacts { is_complete: false, end_marker: EndMarker::Missing, ..complete(&members) };
-    let evaluation = evaluate(built_in_rules().to_vec(), RuleSelection::Auto, &members, &facts, &Limits::default());
+    let versions = built_in_rules().iter().filter(|set| set.id() != "ucp-unknown").cloned().collect();
+    let evaluation = evaluate(versions, RuleSelection::Auto, &members, &facts, &Limits::default());
     assert_eq!(selected_id(&evaluation), "ucp-3.2");
     // Without probe results the version is unknown, and one rule depends on it.
     let [finding, unknown] = &evaluation.findings[..] else { panic!("{evaluation:#?}") };

@@ -22,7 +22,7 @@ use veritar_rehearse::{
     Rehearsal, RehearsalOptions, RehearsalRun, VerifiedArchive, VerifiedBackup, WorkDir, rehearse_all,
 };
 use veritar_report::{TextOutput, TextWriter, empty_directory};
-use veritar_verify::{FoundArchives, Verification, VerifyOptions};
+use veritar_verify::{FoundArchives, UnusedRuleFiles, Verification, VerifyOptions};
 
 use crate::cli::args::archive_path::path_parser;
 use crate::cli::args::audit::{LevelArgs, repeated_options};
@@ -30,6 +30,7 @@ use crate::cli::args::inputs::Inputs;
 use crate::cli::args::secrets::Secrets;
 use crate::cli::args::selection::{SelectionArgs, select_by_receipts};
 use crate::cli::args::{CheckArgs, GroupArgs, ReadArgs, ReportFormat, options, values};
+use crate::cli::read::audit_run::warn_about_unused_rules;
 use crate::cli::read::batch::Verified;
 use crate::cli::read::inspect::report_findings;
 use crate::cli::read::restorable::batch_of;
@@ -142,6 +143,7 @@ pub(crate) fn run(args: &RehearseArgs) -> Result<Exit, CliError> {
     batch.stated = StatedChecks::new(collection.tables())?;
     // During the verification, a signal may end the program at once, because there is nothing to clean up yet.
     let chains = Chains::read(&collection, &mut batch, args.reading.effort.shows_progress());
+    warn_about_unused_rules(UnusedRuleFiles::new(&batch.options.rules), &chains.records);
     let signals = Signals::register()?;
     let options = RehearsalOptions {
         work_parent,
@@ -273,7 +275,7 @@ fn verified_archive<'a>(path: &'a ArchivePath, verified: &'a Verified) -> Result
 }
 
 fn is_postgres_dump(outcome: &Verification) -> bool {
-    outcome.rules.first().is_some_and(|rules| rules.id == "postgres-dump")
+    outcome.rules.iter().any(|rules| rules.id == "postgres-dump")
 }
 
 /// Adds a finding to the last rehearsal if the whole restore took longer than `limit`. A rehearsal that was stopped at

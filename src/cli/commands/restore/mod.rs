@@ -29,7 +29,7 @@ use veritar_history::document::ArchiveRecord;
 use veritar_history::{SeriesTable, SeriesTables};
 use veritar_io::{ArchivePath, is_in_cold_storage};
 use veritar_report::TextWriter;
-use veritar_verify::FoundArchives;
+use veritar_verify::{FoundArchives, UnusedRuleFiles};
 
 use crate::cli::args::archive_path::path_parser;
 use crate::cli::args::audit::{PartName, repeated_options};
@@ -307,15 +307,20 @@ fn audit_archives(args: &RestoreArgs) -> Result<(Audit, Vec<ArchiveRecord>), Cli
     }
     search::warn_if_empty(&found);
 
+    let mut unused_rules = UnusedRuleFiles::new(&verifying.rules);
     let run =
         Arc::new(AuditRun::new(&args.reading, false, verifying, Arc::default(), &audit_options.grouping.tables, None)?);
     let mut collection = BackupCollection::new(&paths, found, audit_options);
     let archives = collection.found().paths.clone();
     run.verify(&archives, &args.reading.effort, None, |position, attempt| {
         if let AuditAttempt::Verified(record) = attempt {
+            for rules in &record.rules {
+                unused_rules.add_applied(&rules.id, &rules.product);
+            }
             collection.add(position, record);
         }
     });
+    audit_run::warn_about_unused_rules(unused_rules, &[]);
 
     // The steps decrypt with the same secrets that have just opened the archives. They therefore use veritar, and
     // not gpg. gpg takes only one passphrase, exactly as it is in the file, and needs keys to be imported first.

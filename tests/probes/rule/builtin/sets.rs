@@ -65,6 +65,8 @@ fn each_good_archive_is_recognised_by_one_set() {
         assert_eq!(above_info(&outcome), [("rules/declined", Some("home-assistant-protected#declines"))]);
     }
     recognised.insert("home-assistant-protected");
+    // No good archive has an unknown version.
+    recognised.insert("ucp-unknown");
     // The list is complete.
     let all: BTreeSet<&str> = built_in_rules().iter().filter(|set| set.is_detectable()).map(|set| set.id()).collect();
     assert_eq!(recognised, all);
@@ -988,7 +990,8 @@ const UNBREAKABLE: &[(&[&str], &str)] = &[
 fn every_rule_can_be_broken() {
     let mut wrong = Vec::new();
     let mut tried = BTreeSet::new();
-    for set in built_in_rules().iter().filter(|set| set.is_detectable()) {
+    // `ucp-unknown` has no good archive to break, and only inherited rules.
+    for set in built_in_rules().iter().filter(|set| set.is_detectable() && set.id() != "ucp-unknown") {
         for rule in set.rule_ids() {
             let unbreakable = UNBREAKABLE.iter().any(|(sets, id)| case(sets, id, "", |_| {}).is_of(set.id(), rule));
             let cases: Vec<&Case> = CASES.iter().filter(|case| case.is_of(set.id(), rule)).collect();
@@ -1375,7 +1378,8 @@ fn coverage_is_that_of_the_manuals() {
             _ => vec![("membership, services, networks, configs and secrets", NOT)],
         }
         .into_iter()
-        .map(|(data, status)| (data, status == IN))
+        // Before 3.2, the manual excludes a volume that its own check needs.
+        .map(|(data, status)| (data, status == IN || (data == "volume ucp-node-certs" && set != "ucp-3.2")))
         .collect();
         let outcome = verify(&good());
         let found: BTreeSet<(&str, bool)> =

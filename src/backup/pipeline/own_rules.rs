@@ -1,0 +1,34 @@
+//! Handles the warnings about the user's rules. None of them rejects a backup.
+
+use veritar_core::code::{self, Code, Severity};
+use veritar_history::cluster::PartKind;
+use veritar_history::document::Receipt;
+use veritar_verify::{UnusedRuleFiles, Verdict, Verification, VerifyOptions};
+
+/// Healthy jobs can have these warnings, and released versions publish their backups with `--fail-on warning`.
+const NEVER_REJECTING: [&Code; 3] = [&code::RULE_EMPTY, &code::RULE_PARENT_DIRECTORY, &code::PROBE_NOT_RUN];
+
+/// Returns the verdict that decides whether the archive is published.
+pub(super) fn verdict_for_publishing(outcome: &Verification, options: &VerifyOptions) -> Verdict {
+    let mut warnings = outcome.findings.iter().filter(|finding| finding.severity == Severity::Warning);
+    let fails_on_warning = options.fail_on_warning && warnings.any(|warning| !NEVER_REJECTING.contains(&warning.code));
+    Verdict::of(&outcome.findings, fails_on_warning)
+}
+
+/// Warns about each rule file that has not applied. The backups of a cluster often share their options, so a file for
+/// another part is expected.
+pub(super) fn warn_about_unused_rules(outcome: &Verification, options: &VerifyOptions, receipt: &mut Receipt) {
+    let own_part = outcome.rules.iter().find_map(|rules| PartKind::of_product(&rules.product));
+    let mut files = options.rules.clone();
+    files.retain(|file| {
+        file.is_addition() && PartKind::of_product(file.product()).zip(own_part).is_none_or(|(part, own)| part == own)
+    });
+
+    let mut unused = UnusedRuleFiles::new(&files);
+    for rules in &outcome.rules {
+        unused.add_applied(&rules.id, &rules.product);
+    }
+    for warning in unused.warnings() {
+        receipt.add_warning(warning);
+    }
+}

@@ -1,0 +1,52 @@
+//! Says whether a backup of UCP or DTR meets the check in the vendor's manual, and how to apply only that check.
+
+use std::io;
+
+use veritar_core::code::Severity;
+use veritar_core::{escaped_message, shell_quoted};
+use veritar_rule::{VendorCheck, VendorResult};
+use veritar_verify::Verification;
+
+use crate::prose::TextWriter;
+
+/// Returns the result as a phrase, unless the archive is of another product.
+pub(crate) fn vendor_result(outcome: &Verification) -> Option<String> {
+    let VendorCheck { rules, result } = outcome.contents.vendor_check.as_ref()?;
+    let result = match result {
+        VendorResult::Met => "is met".to_owned(),
+        VendorResult::NotMet(reason) => format!("is not met: {}", escaped_message(reason)),
+        VendorResult::NotIntact => "is not met: the archive is not known to be intact".to_owned(),
+    };
+    Some(format!("the vendor's check ({rules}) {result}"))
+}
+
+/// Writes the result and the command, for a report that has no labelled rows.
+pub(crate) fn write_vendor_check(out: &mut dyn TextWriter, outcome: &Verification) -> io::Result<()> {
+    if let Some(result) = vendor_result(outcome) {
+        out.prose("note: ", &result)?;
+    }
+    write_vendor_command(out, outcome)
+}
+
+/// Writes how to apply only the vendor's check, if the archive meets it and has errors all the same.
+pub(crate) fn write_vendor_command(out: &mut dyn TextWriter, outcome: &Verification) -> io::Result<()> {
+    let Some(VendorCheck { rules, result: VendorResult::Met }) = &outcome.contents.vendor_check else { return Ok(()) };
+    // The vendor's check is no way around the user's own conditions.
+    let mut errors = outcome.findings.iter().filter(|finding| finding.severity == Severity::Error);
+    let fails_built_in_rules = errors.any(|error| match error.rule.as_ref().and_then(|rule| rule.split_once('#')) {
+        Some((set, _)) => veritar_rule::is_built_in_product(set),
+        None => outcome.rules.is_empty(),
+    });
+    if !fails_built_in_rules {
+        return Ok(());
+    }
+
+    let Some(options) = &outcome.contents.reading_options else {
+        return out
+            .prose("", &format!("To apply only the vendor's check, which proves much less, use `--rules {rules}`."));
+    };
+    let separator = if outcome.source.starts_with('-') { "-- " } else { "" };
+    let command = format!("veritar verify --rules {rules}{options} {separator}{}", shell_quoted(&outcome.source));
+    out.prose("", "To apply only the vendor's check, which proves much less:")?;
+    writeln!(out, "  {}", escaped_message(&command))
+}

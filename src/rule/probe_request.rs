@@ -1,0 +1,78 @@
+//! Collects the probes that must run on one member.
+
+use std::sync::Arc;
+
+use veritar_probe::{ProbeSpec, reads_decoded_content};
+
+use crate::evaluator::Claim;
+use crate::roots::RootId;
+
+/// The maximum number of probes for one member. Each may buffer the content, and rules seldom request more than two.
+pub(crate) const MAX_PROBES: usize = 64;
+
+/// A request to run a probe on the current member.
+#[derive(Debug)]
+pub struct ProbeRequest {
+    pub(crate) spec: Arc<ProbeSpec>,
+    /// The `[[entry]]` rules that need the result.
+    pub(crate) rules: Vec<ProbedRule>,
+    pub(crate) purpose: Purpose,
+}
+
+/// The reason for a [`ProbeRequest`].
+#[derive(Debug)]
+pub(crate) enum Purpose {
+    /// Built-in rules need the result. A product reads its files as they are stored.
+    BuiltInRules,
+    /// The user's rules need the result.
+    OwnRules,
+    /// The probe computes the digests of the member, which are compared with checksum lists.
+    Digests,
+    /// The member is named like a checksum list, and has these claims on it.
+    List(Vec<Claim>),
+}
+
+/// Identifies an `[[entry]]` rule that requests a probe, and the root that contains the member.
+#[derive(Debug, Clone, Copy)]
+pub(crate) struct ProbedRule {
+    pub(crate) set: usize,
+    pub(crate) root: RootId,
+    pub(crate) rule: usize,
+    pub(crate) is_own: bool,
+}
+
+impl ProbeRequest {
+    /// Returns the probe and its settings.
+    pub fn spec(&self) -> &Arc<ProbeSpec> {
+        &self.spec
+    }
+
+    /// Returns whether an `[[entry]]` rule requested the probe, as opposed to a checksum comparison.
+    pub fn is_requested_by_rule(&self) -> bool {
+        !self.rules.is_empty()
+    }
+
+    /// Whether the probe must see the member without its compression and encryption.
+    pub fn needs_decoding(&self) -> bool {
+        self.is_own() && reads_decoded_content(self.spec.kind)
+    }
+
+    fn is_own(&self) -> bool {
+        matches!(self.purpose, Purpose::OwnRules)
+    }
+}
+
+/// Requests a probe for `rule`, sharing an existing request for the same probe. Returns false if the member already has
+/// too many probes.
+pub(crate) fn request_probe(requests: &mut Vec<ProbeRequest>, spec: &Arc<ProbeSpec>, rule: ProbedRule) -> bool {
+    let is_full = requests.len() >= MAX_PROBES;
+    match requests.iter_mut().find(|request| request.spec == *spec && request.is_own() == rule.is_own) {
+        Some(request) => request.rules.push(rule),
+        None if is_full => return false,
+        None => {
+            let purpose = if rule.is_own { Purpose::OwnRules } else { Purpose::BuiltInRules };
+            requests.push(ProbeRequest { spec: Arc::clone(spec), rules: vec![rule], purpose });
+        }
+    }
+    true
+}
