@@ -151,3 +151,25 @@ fn an_audit_warns_about_the_unchecked_base_of_an_increment() {
     let text = shell.ok("veritar audit b");
     assert!(text.contains(&format!("{} may be incomplete", full.trim())), "{text}");
 }
+
+#[test]
+fn a_service_can_still_write_after_veritar_has_exited() {
+    // The service writes more than a pipe holds.
+    let service = "set -e; exec 3<> result; timeout 60 cat request; seq 300000; seq 300000 >&2; echo alive >&3";
+    for (ending, exit) in [("> log &", 0), ("&", 0), ("& exit 1", 4)] {
+        let shell = Shell::new(&format!("mkdir b; mkfifo request result; echo '{service}' > service"));
+        let backup = format!("{BACKUP} --stall-timeout 2 --suffix csv -- sh -c 'seq -f %g,a 99; sh service {ending}'");
+        assert_eq!(shell.run(&backup).0, exit);
+        let answer = shell.ok("timeout 60 sh -c 'exec < result; echo > request; cat'");
+        assert_eq!(answer, "alive\n", "{ending}");
+    }
+}
+
+#[test]
+fn a_prompt_on_the_terminal_fails_with_advice() {
+    for prompt in ["read word", "stty -echo", "timeout 100 head -n 1"] {
+        let shell = Shell::new(&format!("mkdir b; echo '{prompt} < /dev/tty; true' > ask"));
+        let (exit, screen, _) = shell.run(&format!("script -qec '{BACKUP} --stall-timeout 60 -- sh ask' /dev/null"));
+        assert!(exit == 4 && screen.contains("~/.pgpass"), "{prompt}: {screen}");
+    }
+}

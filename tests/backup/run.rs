@@ -341,16 +341,23 @@ fn background_processes_do_not_delay_the_result() {
     let (out, result) = run_and_check(&sh("(sleep 0.5; echo late) & echo first"));
     assert!(!result.unwrap().left_background);
     assert_eq!(out, b"first\nlate\n");
-    // One that keeps writing does not hold up the result either. It ends, because nobody reads its output.
+    // One that keeps writing does not hold up the result either.
     for script in ["yes & exit 0", "(while sleep 0.1; do echo a; done) & exit 0"] {
         let clock = Instant::now();
         let (_, result) = run_and_check(&sh(script));
         let run = result.unwrap();
+        kill_group(run.pid);
         assert!(run.left_background, "{script}");
         assert!(clock.elapsed() < Duration::from_secs(8), "{:?}", clock.elapsed());
-        assert_group_ended(run.pid);
     }
-    assert!(matches!(failure(run_and_check(&sh("yes & exit 7")).1).0.cause, CommandFailure::Exit(7)));
+    let (error, _) = failure(run_and_check(&sh("yes & exit 7")).1);
+    kill_group(error.run.unwrap().pid);
+    assert!(matches!(error.cause, CommandFailure::Exit(7)));
+}
+
+fn kill_group(leader: u32) {
+    let group = rustix::process::Pid::from_raw(leader.cast_signed()).unwrap();
+    rustix::process::kill_process_group(group, rustix::process::Signal::KILL).unwrap();
 }
 
 /// The output that is still in the pipe when the program exits is complete, however slow it is written.

@@ -20,8 +20,9 @@ use crate::platform;
 use zeroize::Zeroizing;
 
 use super::command::{Command, EnvValue};
+use super::discard::discard_rest;
 use super::error::{CommandFailure, ExitStatus};
-use super::leftovers::Leftovers;
+use super::leftovers::{self, Leftovers, TERMINAL_SIGNALS};
 use super::watchdog::Watchdog;
 
 /// The longest wait before the stop flag and the exit of the program are checked again.
@@ -168,6 +169,21 @@ impl ChildProcess {
     pub(super) fn has_succeeded(&self) -> bool {
         let options = WaitIdOptions::EXITED | WaitIdOptions::NOHANG | WaitIdOptions::NOWAIT;
         matches!(waitid(WaitId::Pid(self.pid), options), Ok(Some(status)) if status.exit_status() == Some(0))
+    }
+
+    /// Returns whether the system has stopped the program, or a process of it, for using the terminal.
+    pub(super) fn waits_for_terminal(&self) -> bool {
+        let options = WaitIdOptions::STOPPED | WaitIdOptions::NOHANG | WaitIdOptions::NOWAIT;
+        let status = waitid(WaitId::Pid(self.pid), options).ok().flatten();
+        let signal = status.and_then(|status| status.stopping_signal());
+        signal.is_some_and(|signal| TERMINAL_SIGNALS.contains(&signal)) || leftovers::waits_for_terminal(self.pid())
+    }
+
+    /// Lets background processes go on writing to stdout, although veritar no longer reads it.
+    pub(super) fn discard_output(&mut self) {
+        if let Some(stdout) = self.stdout.take() {
+            discard_rest(stdout.into());
+        }
     }
 
     /// Waits until stdout is readable, the program exits or `timeout` has passed, and writes to stdin in the meantime.

@@ -40,6 +40,8 @@ pub enum CommandFailure {
     TimedOut(Duration),
     /// The program exited, but a background process went on writing its output and did not end. It was terminated.
     Unfinished,
+    /// The program tried to ask a question on the terminal, and was terminated.
+    Prompt,
     /// The stop flag was set, and the program was terminated.
     Stopped,
     /// The program's output could not be written, and the program was terminated.
@@ -63,6 +65,10 @@ impl CommandFailure {
             Self::Unfinished => {
                 "let the script `wait` for each process by its ID, and redirect the output of any service that it starts"
             }
+            Self::Prompt => {
+                "a backup cannot answer questions, so give the program its password in a file, such as ~/.pgpass, \
+                 ~/.my.cnf or an SSH key; run it by itself to see what it asks"
+            }
             Self::Stopped => "run it again when ready",
             Self::Output(_) => "check the target (space, quota, disk, network) and retry",
             Self::Monitor(_) => "retry",
@@ -83,6 +89,7 @@ impl fmt::Display for CommandFailure {
                 write!(f, "timed out: no output for {}", counted(timeout.as_secs_f64(), "second"))
             }
             Self::Unfinished => f.write_str("exited, but a background process kept writing and did not finish"),
+            Self::Prompt => f.write_str("tried to ask for input on the terminal"),
             Self::Stopped => f.write_str("was interrupted"),
             Self::Output(error) => write!(f, "was terminated because its output could not be written: {error}"),
             Self::Monitor(error) => write!(f, "was terminated because it could not be monitored: {error}"),

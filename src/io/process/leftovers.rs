@@ -1,4 +1,4 @@
-//! Inspects the processes that a program has left behind, through `/proc`.
+//! Inspects the processes that a program has started or left behind, through `/proc`.
 //!
 //! Errors are skipped, because a process can end at any time. Only root sees the files of another user's processes.
 
@@ -7,11 +7,18 @@ use std::os::fd::RawFd;
 use std::path::{Path, PathBuf};
 
 /// The positions in `/proc/PID/stat`, counted from the field after the name; see proc_pid_stat(5).
+const STATE_FIELD: usize = 0;
+const PARENT_FIELD: usize = 1;
 const GROUP_FIELD: usize = 2;
 const SESSION_FIELD: usize = 3;
+const TERMINAL_FIELD: usize = 4;
 const FLAGS_FIELD: usize = 6;
 const START_FIELD: usize = 19;
 const IGNORED_SIGNALS_FIELD: usize = 30;
+const STOP_SIGNAL_FIELD: usize = 49;
+
+/// These signals stop a background process that reads from the terminal, or turns off its echo.
+pub(super) const TERMINAL_SIGNALS: [i32; 2] = [libc::SIGTTIN, libc::SIGTTOU];
 
 /// The kernel's `PF_EXITING`, which is set before a process loses its files.
 const EXITING_FLAG: u64 = 4;
@@ -34,6 +41,13 @@ pub(super) fn is_written(path: &Path, program: u32, scope: Scope) -> bool {
         .filter(|process| process.is_younger_than(&program))
         .filter(|process| scope == Scope::Machine || process.session == program.session)
         .any(|process| process.writes(&path))
+}
+
+/// Whether a descendant of `program` was stopped for using the terminal. That normally stops the program too, but not
+/// if it ignores the signal or has created another process group, as `timeout` does.
+pub(super) fn waits_for_terminal(program: u32) -> bool {
+    let has_terminal = Process::read(program).is_some_and(|program| program.has_terminal);
+    has_terminal && processes().any(|process| process.waits_for_terminal && process.descends_from(program))
 }
 
 /// The running processes in the group of a program, and others that write to their stdin or to the program's stdout.
@@ -71,11 +85,14 @@ impl Leftovers {
 
 struct Process {
     id: u32,
+    parent: u32,
     group: u32,
     session: u32,
     start_ticks: u64,
     name: String,
     is_running: bool,
+    has_terminal: bool,
+    waits_for_terminal: bool,
     ignores_quit: bool,
     stdin_pipe: Option<PathBuf>,
 }
@@ -89,13 +106,18 @@ impl Process {
         let (_, after_id) = line.split_once('(')?;
         let (name, after_name) = after_id.rsplit_once(')')?;
         let field = |index| after_name.split_whitespace().nth(index);
+        let is_stopped = field(STATE_FIELD)? == "T";
+        let stop_signal = field(STOP_SIGNAL_FIELD).and_then(|signal| signal.parse().ok());
         Some(Self {
             id,
+            parent: field(PARENT_FIELD)?.parse().ok()?,
             group: field(GROUP_FIELD)?.parse().ok()?,
             session: field(SESSION_FIELD)?.parse().ok()?,
             start_ticks: field(START_FIELD)?.parse().ok()?,
             name: name.to_owned(),
             is_running: field(FLAGS_FIELD)?.parse::<u64>().ok()? & EXITING_FLAG == 0,
+            has_terminal: field(TERMINAL_FIELD)? != "0",
+            waits_for_terminal: is_stopped && stop_signal.is_some_and(|signal| TERMINAL_SIGNALS.contains(&signal)),
             ignores_quit: field(IGNORED_SIGNALS_FIELD)?.parse::<u64>().ok()? & SIGQUIT_BIT != 0,
             stdin_pipe,
         })
@@ -103,6 +125,11 @@ impl Process {
 
     fn is_younger_than(&self, other: &Self) -> bool {
         (self.start_ticks, self.id) > (other.start_ticks, other.id)
+    }
+
+    fn descends_from(&self, ancestor: u32) -> bool {
+        let mut parents = std::iter::successors(Some(self.parent), |id| Some(Self::read(*id)?.parent));
+        parents.any(|parent| parent == ancestor)
     }
 
     fn descriptors(&self) -> PathBuf {

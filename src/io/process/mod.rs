@@ -1,4 +1,4 @@
-//! Runs external commands: streams their stdout, keeps the end of their stderr, and never leaves a process behind.
+//! Runs external commands: streams their stdout, and keeps the end of their stderr.
 //!
 //! ```text
 //! secret ──► stdin │ program │ stdout ──► out
@@ -10,7 +10,9 @@
 //!
 //! veritar terminates a running program after a stop request, a write error or a panic. It also does so if the program
 //! *stalls*, which means that it writes nothing for too long. The whole group gets SIGTERM, and SIGKILL after a grace
-//! period.
+//! period. The same happens at once if the program waits for the terminal, which its group does not own.
+//!
+//! The background processes of a program that exits by itself keep running, even after veritar's exit.
 //!
 //! If veritar itself is killed by SIGKILL, the program keeps running until its next write fails. A command can ask for
 //! a watchdog, which is a second process that sends SIGTERM at once in that case.
@@ -27,6 +29,7 @@ mod leftovers;
 mod output;
 mod executables;
 mod logged;
+mod discard;
 
 pub use child::{isolated, isolated_with_user_locale};
 pub use command::{Command, REDACTED};
@@ -100,7 +103,7 @@ pub fn run_command(
     let scope = if command.output.as_deref().is_some_and(Path::exists) { Scope::Session } else { Scope::Machine };
     let mut process = ChildProcess::start(command).map_err(|cause| error(cause, None))?;
     let stderr = process.take_stderr().map(|stderr| StderrReader::start(stderr, Redactor::new(command.secrets())));
-    let mut stderr = match stderr.transpose() {
+    let stderr = match stderr.transpose() {
         Ok(stderr) => stderr,
         Err(cause) => return Err(error(CommandFailure::Monitor(cause), None)),
     };
@@ -120,6 +123,7 @@ pub fn run_command(
     let stdout_bytes = output.bytes;
     let has_unchecked_writer = matches!(streamed, Ok(Writers::Unchecked));
     let left_background = streamed.is_ok() && output.has_writer();
+    let spares_background = streamed.is_ok() || command.keeps_descendants;
     let (exit, cause) = match streamed {
         Ok(_) => match process.reap() {
             Ok(exit) => (exit, failure(exit)),
@@ -133,7 +137,10 @@ pub fn run_command(
         }
     };
 
-    let stderr_tail = stderr.as_mut().map(|stderr| stderr.finish(progress)).unwrap_or_default();
+    if spares_background {
+        process.discard_output();
+    }
+    let stderr_tail = stderr.map(|stderr| stderr.finish(progress)).unwrap_or_default();
     let pid = process.pid();
     let duration = clock.elapsed();
     debug!("process {pid} has ended after {duration:.1?} and {stdout_bytes} bytes of output: {exit}");

@@ -18,6 +18,9 @@ const LINGER: Duration = Duration::from_secs(2);
 /// How long a process may take to end if the program has killed it as its last step.
 const SHUTDOWN: Duration = Duration::from_millis(500);
 
+/// The time between two searches for a process that waits for the terminal.
+const PROMPT_INTERVAL: Duration = Duration::from_millis(500);
+
 /// Says whether the exit code of a program covers all processes that were seen to write its output.
 pub(super) enum Writers {
     Checked,
@@ -70,10 +73,17 @@ impl OutputReader<'_> {
     fn read_until_exit(&mut self) -> Result<(), CommandFailure> {
         let command = self.command;
         let mut last_output = Instant::now();
+        let mut last_prompt_search = last_output;
         let path_state = || command.output.as_deref().and_then(PathState::at);
         let mut last_path_state = path_state();
         while !self.process.has_exited().map_err(CommandFailure::Monitor)? {
             self.report_and_check_stop()?;
+            if last_prompt_search.max(last_output).elapsed() >= PROMPT_INTERVAL {
+                if self.process.waits_for_terminal() {
+                    return Err(CommandFailure::Prompt);
+                }
+                last_prompt_search = Instant::now();
+            }
 
             let last_activity = self.stderr.map_or(last_output, StderrReader::last_activity).max(last_output);
             let time_left = command.stall_timeout.saturating_sub(last_activity.elapsed());

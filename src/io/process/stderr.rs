@@ -17,6 +17,7 @@ use veritar_core::escaped_short;
 use zeroize::Zeroizing;
 
 use super::child::pipe_has_writer;
+use super::discard::discard_rest;
 use super::redact::Redactor;
 
 /// The number of bytes from the end of stderr that are kept.
@@ -34,9 +35,9 @@ const MAX_BYTES_AFTER_EXIT: usize = 2 << 20;
 
 /// The handle to the thread that reads stderr.
 pub(super) struct StderrReader {
-    thread: Option<JoinHandle<Tail>>,
+    thread: JoinHandle<Tail>,
     /// The write end of a pipe. Closing it asks the thread to finish.
-    quit: Option<OwnedFd>,
+    quit: OwnedFd,
     /// A second descriptor of the pipe that the thread reads.
     pipe: OwnedFd,
     lines: Receiver<String>,
@@ -66,7 +67,7 @@ impl StderrReader {
                 || activity.store(u64::try_from(started.elapsed().as_millis()).unwrap_or(0), Ordering::Relaxed);
             splitter.read_all(stderr, &quit_receiver, &note_activity)
         })?;
-        Ok(Self { thread: Some(thread), quit: Some(quit), pipe, lines, started, last_activity })
+        Ok(Self { thread, quit, pipe, lines, started, last_activity })
     }
 
     /// Passes the queued lines to `progress`.
@@ -86,11 +87,14 @@ impl StderrReader {
         pipe_has_writer(&self.pipe)
     }
 
-    /// Reads what is in the pipe by now, and returns the tail of all output.
-    pub(super) fn finish(&mut self, progress: &mut dyn FnMut(&str)) -> Vec<u8> {
-        drop(self.quit.take());
-        let tail = self.thread.take().and_then(|thread| thread.join().ok()).unwrap_or_default();
-        self.forward_lines(progress);
+    /// Reads what is in the pipe by now, and returns the tail of all output. Later output is discarded.
+    pub(super) fn finish(self, progress: &mut dyn FnMut(&str)) -> Vec<u8> {
+        drop(self.quit);
+        let tail = self.thread.join().unwrap_or_default();
+        discard_rest(self.pipe);
+        for line in self.lines.try_iter() {
+            progress(&line);
+        }
         tail.0.into()
     }
 }
