@@ -147,7 +147,7 @@ impl BackupContext {
                 (self.progress)(&CommandProgress::Finished { action, run: &run });
                 Ok(run)
             }
-            Err(error) => Err(self.record_failure(error)),
+            Err(error) => Err(self.record_failure(action, error)),
         }
     }
 
@@ -195,14 +195,14 @@ impl BackupContext {
                     }
                     if is_timed_out {
                         let cause = CommandFailure::TimedOut(timeout);
-                        let error = CommandError { command: command.describe(), cause, run: Some(run) };
-                        return Err(self.record_failure(error));
+                        let error = CommandError { command: command.name(), cause, run: Some(run) };
+                        return Err(self.record_failure(action, error));
                     }
                 }
                 Err(error) => {
                     let is_permanent = matches!(error.cause, CommandFailure::Stopped | CommandFailure::NotFound);
                     if is_timed_out || is_permanent {
-                        return Err(self.record_failure(error));
+                        return Err(self.record_failure(action, error));
                     }
                 }
             }
@@ -216,11 +216,9 @@ impl BackupContext {
     }
 
     /// Adds `error` to the record of the command that caused it.
-    fn record_failure(&self, error: CommandError) -> BackupError {
+    fn record_failure(&self, action: &str, error: CommandError) -> BackupError {
         let mut commands = self.commands.lock().unwrap_or_else(PoisonError::into_inner);
-        if let Some(record) =
-            commands.iter_mut().rfind(|record| record.command == error.command && record.is_unfinished())
-        {
+        if let Some(record) = commands.iter_mut().rfind(|record| record.action == action && record.is_unfinished()) {
             record.run.clone_from(&error.run);
             record.error = Some(error.to_string());
         }

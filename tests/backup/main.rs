@@ -28,6 +28,7 @@ mod named_paths;
 mod new_warnings;
 mod notify;
 mod pack;
+mod passwords;
 mod pipeline;
 mod products_live;
 mod publish;

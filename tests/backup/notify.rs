@@ -32,14 +32,14 @@ fn protect_passphrase(machine: &Machine) {
 }
 
 /// A monitor that records the first line and the body of each request, and the fake commands that had run before.
-struct Monitor {
-    url: String,
+pub struct Monitor {
+    pub url: String,
     ca: String,
     requests: Arc<Mutex<Vec<(String, String, String)>>>,
 }
 
 impl Monitor {
-    fn start(machine: &Machine, with_tls: bool, status: &'static str) -> Self {
+    pub fn start(machine: &Machine, with_tls: bool, status: &'static str) -> Self {
         let listener = TcpListener::bind("127.0.0.1:0").unwrap();
         let scheme = if with_tls { "https" } else { "http" };
         let url = format!("{scheme}://{}/{UUID}", listener.local_addr().unwrap());
@@ -66,7 +66,7 @@ impl Monitor {
     }
 
     /// The requests so far, after waiting for this many.
-    fn requests(&self, count: usize) -> Vec<(String, String, String)> {
+    pub fn requests(&self, count: usize) -> Vec<(String, String, String)> {
         let until = Instant::now() + Duration::from_secs(20);
         while self.requests.lock().unwrap().len() < count && Instant::now() < until {
             std::thread::sleep(Duration::from_millis(10));

@@ -403,7 +403,7 @@ fn missing_and_non_executable_programs_are_reported() {
     let folder = tempfile::tempdir().unwrap();
     let (error, text) = failure(run_and_check(&Command::new("no-such-program-of-veritar").arg("a b")).1);
     assert!(matches!(error.cause, CommandFailure::NotFound) && error.run.is_none());
-    assert!(text.starts_with("`no-such-program-of-veritar 'a b'` was not run: program not found"), "{text}");
+    assert!(text.starts_with("`no-such-program-of-veritar` was not run: program not found"), "{text}");
     let write = |name: &str, text: &str, mode: u32| {
         let path = folder.path().join(name);
         std::fs::write(&path, text).unwrap();

@@ -174,7 +174,7 @@ impl Product for CommandBackup {
         {
             return Err(BackupError::Refused(format!(
                 "cannot run `{}`, because the program was not found; check its name and PATH",
-                command.describe()
+                command.name()
             )));
         }
 
@@ -196,7 +196,7 @@ impl Product for CommandBackup {
             let words = [&command.program].into_iter().chain(&command.args);
             let line = CommandLine::of_words(words.map(|word| word.to_string_lossy().into_owned()).collect());
             line.add_exclusions_to(&mut scope);
-            scope.set_command(&command.describe());
+            scope.set_command(&command.unmasked_line());
             // A word that names nothing here is meant for a shell, or for another machine.
             for operand in line.tar_operands().iter().filter(|operand| product_file::exists(operand)) {
                 scope.add_path(absolute(operand).as_os_str().as_encoded_bytes());
@@ -295,7 +295,7 @@ fn run_into(command: &Command, path: &Path, context: &BackupContext) -> Result<(
     if PathState::at(path) == before {
         return Err(BackupError::Refused(format!(
             "`{}` succeeded, but wrote nothing to {}; check that the command and --path use the same path",
-            command.describe(),
+            command.name(),
             escaped_path(path)
         )));
     }

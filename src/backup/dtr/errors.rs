@@ -30,20 +30,9 @@ const UNREACHABLE: &str = "UCP is unreachable; check the URL, and that UCP is ru
 const NO_REPLICA: &str = "this UCP has no such replica; give the ID at the end of the container name dtr-rethinkdb-…";
 
 /// Converts the error, and adds an explanation and advice if stderr shows a known cause.
-pub(super) fn explain(mut error: CommandError) -> BackupError {
-    if let Some(short) = without_certificates(&error.command) {
-        error.command = short;
-    }
+pub(super) fn explain(error: CommandError) -> BackupError {
     match known_errors::find(&error, KNOWN_ERRORS) {
         Some((line, reason)) => BackupError::Refused(format!("DTR's backup command failed: {line}; {reason}")),
         None => error.into(),
     }
-}
-
-/// Shortens a command line by replacing its CA certificates, which would otherwise dominate the error message. The
-/// receipt still has the complete command.
-fn without_certificates(command: &str) -> Option<String> {
-    let (before, rest) = command.split_once("$'-----BEGIN CERTIFICATE-----")?;
-    let (_, after) = rest.rsplit_once("-----END CERTIFICATE-----'")?;
-    Some(format!("{before}\"$(cat ucp-ca.pem)\"{after}"))
 }

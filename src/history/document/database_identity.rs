@@ -1,5 +1,8 @@
 //! Tells the dumps of different databases apart, because a dump replaces only a dump of the same database.
 //!
+//! Earlier releases computed the digest of a command with its passwords. Such an *unmasked* digest is still compared,
+//! but is not copied into new receipts.
+//!
 //! The doc comments of the types that derive `JsonSchema` become the descriptions in the published schemas.
 
 use std::collections::BTreeSet;
@@ -7,7 +10,7 @@ use std::collections::BTreeSet;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
-use super::Receipt;
+use super::{Receipt, Scope};
 use crate::census::{Census, ItemKind, short_hash, stable_name};
 
 /// A job remembers this many commands besides its own.
@@ -28,6 +31,14 @@ pub struct DatabaseIdentity {
     /// The digests of the other commands that have written to the series before, newest first.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     earlier_commands: Vec<String>,
+    /// The digests of the commands that have run after this one, if their receipts know it by another digest.
+    #[serde(skip_serializing_if = "BTreeSet::is_empty")]
+    later_commands: BTreeSet<String>,
+    /// Whether a command of the series has had a password, and all these digests were computed without passwords.
+    #[serde(rename = "masked", skip_serializing_if = "std::ops::Not::not")]
+    is_masked: bool,
+    #[serde(skip)]
+    unmasked_command: Option<String>,
 }
 
 impl DatabaseIdentity {
@@ -42,7 +53,8 @@ impl DatabaseIdentity {
             name: name.map(|name| stable_name(name).into_owned()),
             tables: tables.map(|(name, _)| short_hash(name.as_bytes())).collect(),
             command: receipt.scope.as_ref().and_then(|scope| scope.command.clone()),
-            earlier_commands: Vec::new(),
+            unmasked_command: receipt.scope.as_ref().and_then(|scope| scope.unmasked_command.clone()),
+            ..Self::default()
         };
         (identity.name.is_some() || !identity.tables.is_empty()).then_some(identity)
     }
@@ -50,14 +62,44 @@ impl DatabaseIdentity {
     /// Returns the identity with the commands of the `earlier` backups, which are listed newest first.
     pub(super) fn after(&self, earlier: &[&Receipt]) -> Self {
         let mut identity = self.clone();
-        let databases = earlier.iter().filter_map(|receipt| receipt.database());
-        for command in databases.flat_map(|other| other.command.into_iter().chain(other.earlier_commands)) {
-            if self.command.as_ref() != Some(&command) && !identity.earlier_commands.contains(&command) {
-                identity.earlier_commands.push(command);
+        let databases: Vec<Self> = earlier.iter().filter_map(|receipt| receipt.database()).collect();
+        identity.is_masked = self.knows_of_passwords() || databases.iter().any(Self::knows_of_passwords);
+
+        for other in &databases {
+            let may_reveal_password = identity.is_masked && !other.is_masked;
+            let inherited = if may_reveal_password { &[] } else { other.earlier_commands.as_slice() };
+            for command in other.command.iter().chain(inherited) {
+                if self.command.as_ref() != Some(command) && !identity.earlier_commands.contains(command) {
+                    identity.earlier_commands.push(command.clone());
+                }
             }
         }
         identity.earlier_commands.truncate(MAX_EARLIER_COMMANDS);
+
+        // The earlier runs of this command count too, because its password may have changed since.
+        for own in databases.iter().filter(|other| other.command == self.command).chain([self]) {
+            let later = databases.iter().filter(|other| other.remembers(own.unmasked_command.as_ref()));
+            identity.later_commands.extend(later.filter_map(|other| other.command.clone()));
+            identity.later_commands.extend(own.later_commands.iter().cloned());
+        }
         identity
+    }
+
+    /// Returns the identity for a run of the same job that shows no database, such as a failed one.
+    pub(super) fn inherited(self, earlier: &[&Receipt]) -> Self {
+        let renewed = Self { earlier_commands: Vec::new(), ..self.clone() }.after(earlier);
+        if renewed.is_masked && !self.is_masked { renewed } else { self }
+    }
+
+    /// Replaces the unmasked digest of the command in `scope`.
+    pub(super) fn mask_command(&mut self, scope: &Scope) {
+        if self.command == scope.unmasked_command {
+            self.unmasked_command = std::mem::replace(&mut self.command, scope.command.clone());
+        }
+    }
+
+    fn knows_of_passwords(&self) -> bool {
+        self.is_masked || self.unmasked_command.is_some()
     }
 
     /// Whether the names differ or, without names, under half of the tables are shared or the commands take turns. A
@@ -67,12 +109,17 @@ impl DatabaseIdentity {
             return own != other;
         }
         let shared_tables = self.tables.intersection(&other.tables).count();
-        let takes_turns = self.has_run_after(other) && other.has_run_after(self);
+        let takes_turns = self.command != other.command && self.has_run_after(other) && other.has_run_after(self);
         takes_turns || shared_tables * 2 < self.tables.len().min(other.tables.len())
     }
 
     fn has_run_after(&self, other: &Self) -> bool {
-        other.command.as_ref().is_some_and(|command| self.earlier_commands.contains(command))
+        let is_later = self.command.as_ref().is_some_and(|command| other.later_commands.contains(command));
+        is_later || self.remembers(other.command.as_ref()) || self.remembers(other.unmasked_command.as_ref())
+    }
+
+    fn remembers(&self, command: Option<&String>) -> bool {
+        command.is_some_and(|command| self.earlier_commands.contains(command))
     }
 }
 

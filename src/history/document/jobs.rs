@@ -237,7 +237,7 @@ impl<'r> Jobs<'r> {
         };
         if let Some((last, _, job)) = continued.min_by_key(difference) {
             let mut job = Job { policy: policy.to_owned(), ..job.after(now.duration_since(last.created)) };
-            job.database = database.cloned().or(job.database);
+            job.database = database.cloned().or(job.database.map(|earlier| earlier.inherited(&self.last)));
             job.has_returned |= self.last.first().is_some_and(|newest| !newest.is_of_job(last));
             return Some(job);
         }

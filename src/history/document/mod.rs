@@ -14,6 +14,7 @@ mod legacy;
 mod receipt;
 mod archive_decisions;
 mod database_identity;
+mod receipt_passwords;
 mod receipt_sizes;
 mod receipt_writing;
 mod rehearsal;

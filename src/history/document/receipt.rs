@@ -286,12 +286,14 @@ impl Receipt {
         Self { schema: 1, product: product.to_owned(), created, ..Self::default() }
     }
 
-    /// Parses a receipt of any release.
+    /// Parses a receipt of any release, and masks the passwords in its commands.
     ///
     /// # Errors
     /// Fails if `json` is damaged or is not a receipt.
     pub fn parse(json: &[u8]) -> Result<Self, serde_json::Error> {
-        parse_json(json)
+        let mut receipt: Self = parse_json(json)?;
+        receipt.mask_passwords();
+        Ok(receipt)
     }
 
     /// Drops most commands and most of the report. This saves memory when thousands of receipts are loaded.

@@ -7,6 +7,7 @@ use std::collections::BTreeSet;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 use veritar_core::{escaped_short, parent_path_str};
+use veritar_io::process::MaskedCommand;
 
 use crate::text_or_bytes::TextOrBytes;
 
@@ -28,9 +29,12 @@ pub struct Scope {
     /// Whether other file systems were left out.
     #[serde(skip_serializing_if = "std::ops::Not::not")]
     one_file_system: bool,
-    /// A digest of the command without its dates, which helps to tell the jobs of two databases apart.
+    /// A digest of the command without its dates and passwords, which helps to tell the jobs of two databases apart.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub(super) command: Option<String>,
+    /// The digest that earlier releases gave to a command with passwords. Storing it would let anyone test guesses.
+    #[serde(skip)]
+    pub(super) unmasked_command: Option<String>,
 }
 
 impl Scope {
@@ -47,8 +51,9 @@ impl Scope {
 
     /// Records the command that writes the backup.
     pub fn set_command(&mut self, command: &str) {
-        let words: Vec<String> = command.split_whitespace().map(|word| scope_path(word.as_bytes())).collect();
-        self.command = Some(blake3::hash(words.join(" ").as_bytes()).to_hex().chars().take(COMMAND_DIGITS).collect());
+        let masked = MaskedCommand::of(command).line;
+        self.command = Some(command_digest(&masked));
+        self.unmasked_command = (masked != command).then(|| command_digest(command));
     }
 
     /// Records that other file systems are left out.
@@ -131,6 +136,11 @@ impl Scope {
     fn stable_paths(&self) -> BTreeSet<String> {
         self.paths().map(|path| scope_path(&path)).collect()
     }
+}
+
+fn command_digest(command: &str) -> String {
+    let words: Vec<String> = command.split_whitespace().map(|word| scope_path(word.as_bytes())).collect();
+    blake3::hash(words.join(" ").as_bytes()).to_hex().chars().take(COMMAND_DIGITS).collect()
 }
 
 /// Returns a path or pattern with `*` for its dates, and for the random suffixes that `mktemp` makes.

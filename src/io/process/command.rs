@@ -10,6 +10,7 @@ use serde::{Deserialize, Serialize};
 use veritar_core::{Secret, escaped_message};
 
 use super::executables::{find_executables, is_executable};
+use super::{MaskedCommand, Redactor, program_name};
 
 /// The text that replaces a secret in messages.
 pub const REDACTED: &str = "[secret]";
@@ -148,8 +149,18 @@ impl Command {
         find_executables(&self.program, &[]).next().is_some()
     }
 
-    /// Formats the command in shell syntax on one line, with [`REDACTED`] in place of secrets.
+    /// Names the program for a message. The arguments are left out, because they can have a password in any form.
+    pub fn name(&self) -> String {
+        program_name(&self.describe())
+    }
+
+    /// Formats the command in shell syntax on one line, with [`REDACTED`] in place of secrets and known passwords.
     pub fn describe(&self) -> String {
+        MaskedCommand::of(&self.unmasked_line()).line
+    }
+
+    /// Like [`Self::describe`], but with the passwords in the arguments. The result must be neither shown nor stored.
+    pub fn unmasked_line(&self) -> String {
         let mut line = String::new();
         for (name, value) in &self.env {
             let value = match value {
@@ -171,18 +182,19 @@ impl Command {
         line
     }
 
-    /// Returns all secrets that the program receives.
-    pub(super) fn secrets(&self) -> impl Iterator<Item = &Secret> {
+    /// Returns a redactor for all secrets that the program receives.
+    pub(super) fn redactor(&self) -> Redactor {
+        let passwords = MaskedCommand::of(&self.unmasked_line()).passwords;
         let variables = self.env.iter().filter_map(|(_, value)| match value {
             EnvValue::Secret(secret) => Some(secret),
             EnvValue::Plain(_) => None,
         });
-        variables.chain(&self.stdin)
+        Redactor::new(variables.chain(&self.stdin).chain(&passwords))
     }
 }
 
 /// Quotes a word for the shell, if it needs quotes.
-fn quoted(word: &OsStr) -> String {
+pub(super) fn quoted(word: &OsStr) -> String {
     let bytes = word.as_bytes();
     let is_plain = |byte: &u8| byte.is_ascii_alphanumeric() || b"_-./:,@%+=".contains(byte);
     if let Some(text) = word.to_str() {

@@ -12,10 +12,10 @@ use super::stderr::without_workflow_commands;
 /// The number of lines of stderr that an error message quotes.
 const MAX_MESSAGE_LINES: usize = 3;
 
-/// The error of a failed command. Its message contains the command, the failure, the end of stderr, and advice.
+/// The error of a failed command. Its message contains the program, the failure, the end of stderr, and advice.
 #[derive(Debug)]
 pub struct CommandError {
-    /// The shell command, without secrets.
+    /// The [name](super::Command::name) of the program.
     pub command: String,
     /// The way in which the command failed.
     pub cause: CommandFailure,

@@ -1,12 +1,17 @@
-//! Notes in the debug log which programs are started.
+//! Names programs without their arguments, in messages and in the debug log.
 
+use std::ffi::OsStr;
 use std::io;
+use std::os::unix::ffi::OsStrExt as _;
 use std::path::Path;
 use std::process::{Child, Command};
 
 use tracing::debug;
+use veritar_core::escaped_message;
 
-/// The subcommands of these programs are logged. Other arguments never are, because they can contain a password.
+use super::words::simple_commands;
+
+/// The subcommands of these programs are shown. Other arguments never are, because they can contain a password.
 const WITH_SUBCOMMANDS: [&str; 3] = ["docker", "kubectl", "systemctl"];
 
 const MAX_SUBCOMMAND_WORDS: usize = 2;
@@ -23,16 +28,30 @@ pub trait SpawnLogged {
 impl SpawnLogged for Command {
     fn spawn_logged(&mut self) -> io::Result<Child> {
         let child = self.spawn()?;
-        debug!("started `{}` as process {}", public_words(self), child.id());
+        debug!("started `{}` as process {}", public_words(self.get_program(), self.get_args()), child.id());
         Ok(child)
     }
 }
 
-fn public_words(command: &Command) -> String {
-    let program = Path::new(command.get_program());
+/// Names the program of a `line` in the format of [`Command::describe`](super::Command::describe).
+pub fn program_name(line: &str) -> String {
+    let words = simple_commands(line.as_bytes()).into_iter().next().unwrap_or_default();
+    let start = words.iter().position(|word| !word.bytes.contains(&b'=')).unwrap_or(0);
+    let mut words = words.iter().skip(start).map(|word| OsStr::from_bytes(&word.bytes));
+    let program = words.next().unwrap_or_default();
+
+    // A whole command line may have been given in place of the program.
+    match program.to_string_lossy().split_once([' ', '\t', '\n', '=']) {
+        Some((first, _)) => format!("{}…", escaped_message(first)),
+        None => escaped_message(&public_words(program, words)),
+    }
+}
+
+fn public_words<'a>(program: &OsStr, arguments: impl Iterator<Item = &'a OsStr>) -> String {
+    let program = Path::new(program);
     let mut words = vec![program.to_string_lossy()];
     if WITH_SUBCOMMANDS.iter().any(|name| program.ends_with(name)) {
-        let arguments = command.get_args().take(MAX_SUBCOMMAND_WORDS).map(|word| word.to_string_lossy());
+        let arguments = arguments.take(MAX_SUBCOMMAND_WORDS).map(|word| word.to_string_lossy());
         words.extend(arguments.take_while(|word| word.bytes().all(|byte| byte.is_ascii_lowercase())));
     }
     words.join(" ")
@@ -50,8 +69,7 @@ mod tests {
             ("docker login -p secret", "docker login"),
             ("kubectl --token secret exec", "kubectl"),
         ] {
-            let mut words = line.split(' ');
-            assert_eq!(public_words(Command::new(words.next().unwrap()).args(words)), expected);
+            assert_eq!(program_name(line), expected);
         }
     }
 }

@@ -6,7 +6,7 @@
 //! ```
 //! No shell is involved. The program runs in its own process group. It inherits neither the `VERITAR_*`
 //! variables nor any descriptors above 2. Only exit code 0 is a success. Secrets are passed on stdin or in the
-//! environment, and are removed from all messages.
+//! environment, and are removed from all messages. So are the passwords that the user has put into the arguments.
 //!
 //! veritar terminates a running program after a stop request, a write error or a panic. It also does so if the program
 //! *stalls*, which means that it writes nothing for too long. The whole group gets SIGTERM, and SIGKILL after a grace
@@ -30,12 +30,15 @@ mod output;
 mod executables;
 mod logged;
 mod discard;
+mod passwords;
+mod words;
 
 pub use child::{isolated, isolated_with_user_locale};
 pub use command::{Command, REDACTED};
 pub use error::{CommandError, CommandFailure, ExitStatus};
 pub use executables::find_executables;
-pub use logged::SpawnLogged;
+pub use logged::{SpawnLogged, program_name};
+pub use passwords::MaskedCommand;
 pub use path_state::PathState;
 pub use progress::{CommandProgress, ProgressHandler};
 pub use redact::Redactor;
@@ -94,7 +97,7 @@ pub fn run_command(
 ) -> Result<CommandRun, CommandError> {
     let started = SystemTime::now();
     let clock = Instant::now();
-    let error = |cause, run| CommandError { command: command.describe(), cause, run };
+    let error = |cause, run| CommandError { command: command.name(), cause, run };
     if stop.load(Ordering::Relaxed) {
         return Err(error(CommandFailure::Stopped, None));
     }
@@ -102,7 +105,7 @@ pub fn run_command(
     // A path that exists already may be the live data of a server.
     let scope = if command.output.as_deref().is_some_and(Path::exists) { Scope::Session } else { Scope::Machine };
     let mut process = ChildProcess::start(command).map_err(|cause| error(cause, None))?;
-    let stderr = process.take_stderr().map(|stderr| StderrReader::start(stderr, Redactor::new(command.secrets())));
+    let stderr = process.take_stderr().map(|stderr| StderrReader::start(stderr, command.redactor()));
     let stderr = match stderr.transpose() {
         Ok(stderr) => stderr,
         Err(cause) => return Err(error(CommandFailure::Monitor(cause), None)),

@@ -3,7 +3,7 @@
 use std::fmt;
 use std::sync::Arc;
 
-use super::CommandRun;
+use super::{CommandRun, program_name};
 
 /// A progress event. Its `Display` output is escaped and contains no secrets.
 #[derive(Debug)]
@@ -32,7 +32,7 @@ pub enum CommandProgress<'a> {
 impl fmt::Display for CommandProgress<'_> {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
-            Self::Started { action, command } => write!(f, "{action}: {command}"),
+            Self::Started { action, command } => write!(f, "{action}: {}", program_name(command)),
             Self::Message(message) | Self::Alarm(message) => f.write_str(message),
             Self::Finished { action, run } => write!(f, "{action}: done in {:.1} s", run.duration.as_secs_f64()),
         }
