@@ -53,6 +53,8 @@ NARROWER = [*PLAIN, "--exclude", "uploads"]
 FILES = ["files", "data"]
 DUMP = ["command", "--name", "shop", "--", "cat", "shop.sql"]
 CHAIN = ["command", "--name", "data", "--", "tar", "-g", "snapshot", "-c", "data"]
+# The last night replaces all files with new ones, so that its archive looks like an increment.
+REDEPLOYED = ["command", "--name", "app", "--", "tar", "-c", "app"]
 # veritar does not encrypt this archive itself, and only needs the key to verify it.
 AGE = ["command", "--name", "data", "--suffix", "tar.age", "--", "cat", "data.tar.age"]
 
@@ -65,6 +67,8 @@ JOBS = {
     "files-accepted": Job(FILES, PLAIN, accepts="data/uploads"),
     "files-encrypted-accepted": Job(FILES, KEY, accepts="data/uploads"),
     "files-held": Job(FILES, PLAIN, loses=False),
+    "files-expired": Job(FILES, PLAIN),
+    "redeployed-full": Job(REDEPLOYED, PLAIN, loses=False),
     "dump": Job(DUMP, PLAIN),
     "dump-encrypted": Job(DUMP, KEY),
     "dump-accepted": Job(DUMP, PLAIN, accepts="orders"),
@@ -78,6 +82,24 @@ JOBS = {
 }
 # A chain begins anew in these nights.
 FULL_NIGHTS = [1, 3]
+
+# The first table adds expectations to archives with receipts, and the second one groups archives without them.
+SERIES_TABLES = """
+[series.documents]
+directory = "/srv/files"
+files = "*.tar.zst"
+max-age = "1h"
+require = ["data/documents/news.txt"]
+
+[series.office]
+directory = "/srv/rotated"
+files = "data-*.tar.gz"
+max-age = "26h"
+days = "mon-fri"
+require = ["data/uploads/0.txt"]
+full = "data-*.tar.gz"
+severity = { "loss/directory" = "error" }
+"""
 
 
 def time_of(night):
@@ -151,6 +173,14 @@ class Site:
             lines += [f"CREATE TABLE {table}(note);", *[f"INSERT INTO {table} VALUES('one of the {table}');"] * rows]
         self.put("shop.sql", "\n".join([*lines, "COMMIT;\n"]), night)
 
+    def deploy(self, night):
+        """Gives `app` the files that it has in this night."""
+        shutil.rmtree(self.directory / "app", ignore_errors=True)
+        name, count, written = ("page", 30, -30) if night < NIGHTS else ("bundle", 2, NIGHTS)
+        for number in range(count):
+            self.put(f"app/{name}{number}.txt", f"This is the {name}.\n" * (6000 // count), written)
+        set_time(self.directory / "app", written)
+
     def back_up(self, name, options, **where):
         kind, *product = JOBS[name].product
         return self.veritar("backup", kind, "--to", name, *options, *product, **where)[0]
@@ -176,8 +206,12 @@ def write(program, directory):
     for job in "new-passphrase-accepted", "narrower-accepted":
         series = site.receipt(job, site.archives(job)[-1])["family"]
         require(site.veritar("series", job, "--accept", series, night=NIGHTS + 1)[0], "the acceptance")
+    for job, decision, night in ("files-expired", "--expire", NIGHT_OF_LOSS - 1), ("redeployed-full", "--full", NIGHTS):
+        require(site.veritar("series", job, decision, site.archives(job)[night - 1], night=NIGHTS + 1)[0], decision)
+    site.put("series.toml", SERIES_TABLES, 1)
 
-    shutil.rmtree(directory / "data")
+    for name in "data", "app":
+        shutil.rmtree(directory / name)
     for name in "shop.sql", "snapshot":
         (directory / name).unlink(missing_ok=True)
 
@@ -204,6 +238,8 @@ def write_job(site, name):
         site.fill(night, job.loses and night >= NIGHT_OF_LOSS)
         if night in FULL_NIGHTS:
             (site.directory / "snapshot").unlink(missing_ok=True)
+        if job.product is REDEPLOYED:
+            site.deploy(night)
         if job.product is AGE:
             require(site.run("sh", "-c", "tar -cz data | age -e -i identity > data.tar.age")[0], "age")
         options = job.later if job.later and night >= NIGHT_OF_LOSS else job.options
@@ -234,13 +270,15 @@ def answers(program, stored):
     jobs = [job for job in JOBS if pathlib.Path(stored, job).exists()]
     questions = {f"{ask.__name__} {job}": (ask, job) for job in jobs for ask in (status, prune, audit, backup)}
     questions |= {f"{ask.__name__} rotated": (ask, "rotated") for ask in (remember, reuse, search)}
+    if pathlib.Path(stored, "series.toml").exists():
+        questions |= {f"stated {job}": (stated, job) for job in ("files", "rotated")}
 
     def answer(ask, job):
         with tempfile.TemporaryDirectory() as directory:
             others = lambda parent, names: set(names) & (JOBS.keys() - {job}) if parent == str(stored) else ()
             shutil.copytree(stored, directory, ignore=others, dirs_exist_ok=True)
             site = Site(directory, program)
-            return None if ask in (backup, remember, search) and not site.can_enter() else ask(site, job)
+            return None if ask in (backup, remember, search, stated) and not site.can_enter() else ask(site, job)
 
     with concurrent.futures.ThreadPoolExecutor(os.cpu_count()) as pool:
         return dict(zip(questions, pool.map(lambda question: answer(*question), questions.values())))
@@ -313,6 +351,8 @@ def audit(site, job):
 def backup(site, job):
     """Makes the next backup with unchanged options. A chain begins anew, because the snapshot of tar is not stored."""
     site.fill(NIGHTS + 1, JOBS[job].loses)
+    if JOBS[job].product is REDEPLOYED:
+        site.deploy(NIGHTS + 1)
     before = site.archives(job)
     code = site.back_up(job, [*(JOBS[job].later or JOBS[job].options), "--keep-last", "1"], inside=True)
     answer = {"exit code": code, "kept": [night_of(archive) for archive in site.archives(job)]}
@@ -331,6 +371,12 @@ def backup(site, job):
 def remember(site, job):
     """Audits with the stored results, which are the only evidence of the deleted archives."""
     return audited(*site.json("audit", job, "--results", "results", "--at", MORNING, inside=True))
+
+
+def stated(site, job):
+    """Audits with the user's series tables, and with the results that were stored without them."""
+    options = ["--config", "series.toml", "--results", "results", "--at", MORNING]
+    return audited(*site.json("audit", job, *options, inside=True))
 
 
 def search(site, job):

@@ -14,5 +14,5 @@ mod a481365;
 mod d334833e;
 mod d4bcdae;
 mod r151b9d59;
+mod r8ffe22e7;
 mod r9724685b;
-mod unreleased;

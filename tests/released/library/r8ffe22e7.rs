@@ -1,4 +1,4 @@
-//! Uses the documented items that no release has yet.
+//! Uses the documented items that 8ffe22e7 added.
 
 use veritar::{FindingKind, KnownSecrets, VerifyOptions};
 
