@@ -6,9 +6,20 @@
 #[cfg_attr(target_os = "macos", path = "macos.rs")]
 mod system;
 
+use std::os::fd::AsFd;
+
 use rustix::fs::{Dev, FileType, Mode, RawMode};
+use rustix::io::Errno;
 
 pub use system::*;
+
+/// Makes the new names in a directory survive a crash. Does nothing on a file system that cannot sync a directory.
+pub fn sync_directory(directory: impl AsFd) -> rustix::io::Result<()> {
+    match rustix::fs::fsync(directory) {
+        Err(Errno::INVAL | Errno::NOSYS | Errno::NOTSUP | Errno::BADF) => Ok(()),
+        result => result,
+    }
+}
 
 /// Returns the permissions in a mode, which has 16 bits on macOS.
 pub fn permissions(mode: u32) -> Mode {

@@ -51,7 +51,7 @@ const LOST_AND_FOUND: &CStr = c"lost+found";
 /// The number of attempts to remove the staging directory. An attempt can fail while other threads are still writing.
 const REMOVAL_ATTEMPTS: usize = 5;
 
-/// A target may contain this many empty directories. Each keeps three files open.
+/// A target may contain this many empty directories. Each keeps up to four files open.
 const MAX_INNER_TARGETS: usize = 64;
 
 /// The reason why nothing can be extracted to a target.
@@ -210,8 +210,21 @@ impl Staging {
     /// `unpacked`.
     ///
     /// # Errors
-    /// Fails if the tree cannot be written or moved, or if it has been discarded.
+    /// Fails if the tree cannot be written or moved, or if it has been discarded. If only the final sync fails, the
+    /// target is complete, and the error says so.
     pub fn publish(&self, unpacked: &mut Unpacked) -> io::Result<()> {
+        let mut changed = Vec::new();
+        self.move_to_target(unpacked, &mut changed)?;
+        changed.iter().try_for_each(platform::sync_directory).map_err(|error| {
+            let message = format!(
+                "the final sync failed: {error}; the files are in place but may not survive a crash, so check the disk"
+            );
+            io::Error::new(error.kind(), message)
+        })
+    }
+
+    /// Makes the tree the target, and adds the directories that still need a sync to `changed`.
+    fn move_to_target(&self, unpacked: &mut Unpacked, changed: &mut Vec<OwnedFd>) -> io::Result<()> {
         let staging = self.directory.handle();
         // Removing a name changes the times of a file with hard links, so this must precede the journal.
         remove_tree(staging, LINKED)?;
@@ -225,9 +238,10 @@ impl Staging {
             return Err(io::ErrorKind::Interrupted.into());
         }
         if self.missing.is_empty() {
-            self.fill_existing_target(unpacked, &mut state)?;
+            changed.push(self.parent.try_clone()?);
+            self.fill_existing_target(unpacked, &mut state, changed)?;
         } else {
-            self.create_target()?;
+            changed.push(self.create_target()?);
         }
         *state = StagingState::Published;
 
@@ -240,7 +254,6 @@ impl Staging {
                 unpacked.warnings.entry(warning).and_modify(|known| known.members += 1).or_insert(count);
             }
         }
-        sync_directory(&self.parent);
         Ok(())
     }
 
@@ -260,6 +273,12 @@ impl Staging {
         *state != StagingState::Published
     }
 
+    /// Returns whether the tree has become the target.
+    #[must_use]
+    pub fn is_published(&self) -> bool {
+        *self.lock() == StagingState::Published
+    }
+
     fn lock(&self) -> MutexGuard<'_, StagingState> {
         self.state.lock().unwrap_or_else(PoisonError::into_inner)
     }
@@ -268,20 +287,17 @@ impl Staging {
         rustix::fs::openat(self.directory.handle(), TREE, OPEN_DIRECTORY, Mode::empty())
     }
 
-    /// Renames the tree to the first component of the target that does not exist.
+    /// Renames the tree to the first component of the target that does not exist, and returns its new parent.
     ///
     /// Missing parents of the target may have appeared meanwhile, such as those of another extraction next to this one.
-    fn create_target(&self) -> io::Result<()> {
+    fn create_target(&self) -> io::Result<OwnedFd> {
         let mut from = self.directory.handle().try_clone()?;
         let mut to = self.parent.try_clone()?;
         for (depth, component) in self.missing.iter().enumerate() {
             let new_name = CString::new(component.as_slice())?;
             let name = if depth == 0 { TREE } else { &new_name };
             match move_entry(&from, name, &to, &new_name) {
-                Ok(()) => {
-                    sync_directory(&to);
-                    return Ok(());
-                }
+                Ok(()) => return Ok(to),
                 Err(Errno::EXIST) if depth + 1 < self.missing.len() => {}
                 Err(Errno::EXIST) => break,
                 Err(error) => return Err(error.into()),
@@ -294,7 +310,12 @@ impl Staging {
     }
 
     /// Moves the entries of the tree into the target, and removes the marker. After an error, they are moved back.
-    fn fill_existing_target(&self, unpacked: &mut Unpacked, state: &mut StagingState) -> io::Result<()> {
+    fn fill_existing_target(
+        &self,
+        unpacked: &mut Unpacked,
+        state: &mut StagingState,
+        changed: &mut Vec<OwnedFd>,
+    ) -> io::Result<()> {
         let (tree, target) = (self.open_tree()?, &self.parent);
         // The mode of the directory may be all that protects the files in it, so it is set before they arrive. Its
         // warnings are reported when it is set for the second time.
@@ -303,7 +324,7 @@ impl Staging {
         }
 
         for (_, inner) in &self.inner_targets {
-            inner.publish(unpacked)?;
+            inner.move_to_target(unpacked, changed)?;
             *state = StagingState::PartlyMoved;
         }
 
@@ -317,7 +338,7 @@ impl Staging {
                 move_entry(&tree, &name, target, &name)?;
                 moved.push(name);
             }
-            sync_directory(target);
+            platform::sync_directory(target)?;
             Ok(remove_marker(&tree, target)?)
         };
         let result = move_all();
@@ -536,9 +557,4 @@ fn rename_without_replacing(from: &OwnedFd, name: &CStr, to: &OwnedFd, new_name:
         },
         renamed => renamed,
     }
-}
-
-/// Makes new names survive a crash. Errors are ignored, because not every file system can sync a directory.
-fn sync_directory(directory: &OwnedFd) {
-    let _ = rustix::fs::fsync(directory);
 }

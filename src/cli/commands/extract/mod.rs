@@ -252,22 +252,26 @@ pub(crate) fn run(args: &ExtractArgs, typed: &[OsString]) -> Result<Exit, CliErr
 
     let signals = Signals::register()?;
     options.stop = Arc::clone(&signals.stop);
-    let extract = |options: &ExtractOptions, secrets: &mut Secrets| {
+    let mut is_published = false;
+    let mut extract = |options: &ExtractOptions, secrets: &mut Secrets| {
         staging_for(&args.to).and_then(|staging| {
             let staging = cleanup::discarded_on_signal(staging, &signals);
             let progress = BatchProgress::of(&options.read.progress);
             let _bar = Bar::start(args.reading.effort.shows_progress(), &args.archive.name(), &progress);
-            if !args.salvage || !args.increments.is_empty() {
-                return extract_intact(&staging, &files, &records, options, secrets);
-            }
-            let request = SalvageRequest {
-                archive: &args.archive,
-                volumes: &files.paths()[1..],
-                records: [records.clone(), files.records(&options.read.trust.certificates)].concat(),
-                expected: expected.clone(),
-                progress: &|step| show_step(args, step),
+            let result = if !args.salvage || !args.increments.is_empty() {
+                extract_intact(&staging, &files, &records, options, secrets)
+            } else {
+                let request = SalvageRequest {
+                    archive: &args.archive,
+                    volumes: &files.paths()[1..],
+                    records: [records.clone(), files.records(&options.read.trust.certificates)].concat(),
+                    expected: expected.clone(),
+                    progress: &|step| show_step(args, step),
+                };
+                extract_salvaged(&staging, request, options, secrets).map(Finished::of_salvage)
             };
-            extract_salvaged(&staging, request, options, secrets).map(Finished::of_salvage)
+            is_published = staging.is_published();
+            result
         })
     };
 
@@ -282,8 +286,8 @@ pub(crate) fn run(args: &ExtractArgs, typed: &[OsString]) -> Result<Exit, CliErr
 
     let finished = match (result, signals.received()) {
         (Ok(finished), _) => finished,
-        (Err(_), Some(signal)) => return Ok(cleanup::report_signal(signal)),
-        (Err(error), None) => Finished::of_error(error, &with_new_target(typed, &args.to))?,
+        (Err(_), Some(signal)) if !is_published => return Ok(cleanup::report_signal(signal)),
+        (Err(error), _) => Finished::of_error(error, &with_new_target(typed, &args.to))?,
     };
     let shown = match args.format {
         ReportFormat::Text => text::write(&mut output::text(), args, &finished),
@@ -292,11 +296,12 @@ pub(crate) fn run(args: &ExtractArgs, typed: &[OsString]) -> Result<Exit, CliErr
         }
     };
     if let Some((_, message)) = &finished.error {
-        output::print_error(&format!(
-            "{}; nothing was extracted to {}",
-            escaped_message(message),
-            escaped_path(&args.to)
-        ));
+        let message = escaped_message(message);
+        if is_published {
+            output::print_error(&message);
+        } else {
+            output::print_error(&format!("{message}; nothing was extracted to {}", escaped_path(&args.to)));
+        }
     }
     shown.map_err(|error| CliError::output(&error))?;
     Ok(finished.exit())

@@ -6,7 +6,7 @@ use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::{fs, process};
 
 use tempfile::NamedTempFile;
-use veritar_io::{Source, open_file};
+use veritar_io::{Source, open_file, platform};
 use veritar_verify::NewFile;
 
 use crate::cli::terminal::exit::{CliError, Exit};
@@ -61,22 +61,31 @@ impl PartialFiles {
         }
 
         let _no_signal_in_between = self.lock();
-        let mut published: Vec<PathBuf> = Vec::new();
-        for (file, name) in files {
-            if let Err(error) = file.0.persist_noclobber(&name) {
-                for name in &published {
-                    let _ = fs::remove_file(name);
-                }
-                return Err(error.error);
+        let mut published = Vec::new();
+        let result = rename_and_sync(files, &mut published);
+        if result.is_err() {
+            for name in &published {
+                let _ = fs::remove_file(name);
             }
-            published.push(name);
         }
-        // The user may delete the damaged archive next, so the new names should survive a crash. Not every file system
-        // can sync a directory.
-        if let Some(name) = published.last() {
-            let _ = fs::File::open(directory_of(name)).and_then(|directory| directory.sync_all());
-        }
-        Ok(())
+        result
+    }
+}
+
+/// Gives the files, which are in one directory, their final names, and adds those to `published`.
+fn rename_and_sync(files: Vec<(PartialFile, PathBuf)>, published: &mut Vec<PathBuf>) -> io::Result<()> {
+    for (file, name) in files {
+        file.0.persist_noclobber(&name)?;
+        published.push(name);
+    }
+
+    // The user may delete the damaged archive next, so the new names must survive a crash.
+    let Some(name) = published.last() else { return Ok(()) };
+    match fs::File::open(directory_of(name)) {
+        Ok(directory) => Ok(platform::sync_directory(directory)?),
+        // A directory that the user may write but not read cannot be synced.
+        Err(error) if error.kind() == io::ErrorKind::PermissionDenied => Ok(()),
+        Err(error) => Err(error),
     }
 }
 

@@ -191,6 +191,7 @@ impl Scenario {
 
             let expected_code = match fault {
                 Fault::Kill => None,
+                Fault::FullDisk | Fault::LastingFullDisk if step.call == "fsync" => Some(4),
                 _ if state == State::Complete => undisturbed.code,
                 Fault::Terminate => Some(128 + libc::SIGTERM),
                 Fault::FullDisk | Fault::LastingFullDisk => Some(4),
@@ -321,4 +322,46 @@ fn nothing_is_left_on_a_file_system_that_is_really_full() {
     let run = site.run("unshare --mount sh -e script");
 
     assert_eq!(run.text.trim().lines().collect::<Vec<_>>(), ["4", "4", "4", "4", "source"]);
+}
+
+#[test]
+fn each_failed_sync_of_an_extraction_is_reported() {
+    for target in [Target::New, Target::Existing] {
+        let Some(scenario) = Scenario::new(target, "archive", false) else { return };
+        scenario.reset();
+        let (_, steps) = scenario.trace();
+        let expected = scenario.tree();
+
+        let mut state = State::Nothing;
+        for step in steps.iter().filter(|step| step.call.contains("sync")) {
+            scenario.reset();
+            let run = scenario.run_with(Fault::FullDisk, step);
+            state = scenario.state(&expected, &run, &step.line);
+            assert_eq!(run.code, Some(4), "{step:?}\n{}", run.text);
+            assert_eq!(run.text.contains("nothing was extracted"), state == State::Nothing, "{}", run.text);
+        }
+        assert_eq!(state, State::Complete, "the files stay after the final sync");
+
+        // Some file systems cannot sync a directory.
+        scenario.reset();
+        let strace = "strace -o trace -e inject=fsync:error=EINVAL";
+        scenario.site.run(&format!("exec {strace} {}", scenario.command)).assert(0, &NONE);
+        scenario.site.remove("place");
+    }
+}
+
+#[test]
+fn each_failed_sync_of_a_repair_is_reported() {
+    if !program("strace") {
+        return;
+    }
+    let site = Site::new();
+    site.shell("mkdir new; seq 999 > file; tar -czf damaged file; echo 'The backup has finished.' >> damaged");
+
+    // The file is synced first, and then its directory.
+    for (fault, code, files) in [("EIO:when=1", 4, 0), ("EIO:when=2", 4, 0), ("EINVAL:when=2", 0, 1)] {
+        let strace = format!("strace -o trace -e inject=fsync:error={fault}");
+        let run = site.run(&format!("exec {strace} \"$veritar\" repair damaged --to new/repaired"));
+        assert_eq!((run.code, site.names("new").len()), (Some(code), files), "{fault}: {}", run.text);
+    }
 }
