@@ -177,8 +177,8 @@ codes! {
         "Stop the program, and verify the directory again. Alternatively, verify a backup of the directory.";
     SOURCE_REJECTED = "source/rejected", Damaged, Warning, Fail,
         "archive was rejected when it was written",
-        "The report of `veritar backup` next to this file says that the run did not finish, or that data was damaged or missing. The archive can look valid all the same. It is not used to restore a cluster.",
-        "Use another backup. If the report shows that the failure does not matter, add `--severity source/rejected=info`.";
+        "The report of `veritar backup` next to this file, or a mark in the file, says that the backup failed. This is an error if the run did not finish, for example because the backup program failed. It is a warning if the run found damaged or missing data. The archive can look valid all the same. It is not used to restore a cluster.",
+        "Use another backup, or get the files with `veritar extract --salvage`. If the report shows that the failure does not matter, add `--severity source/rejected=info`.";
     SOURCE_NOT_RECORDED = "source/not-recorded", Unchecked, Info, Inconclusive,
         "no digest of this archive is recorded",
         "veritar found a receipt, checksum file or signature file, but that sidecar file does not list this archive. The archive was therefore not compared with a recorded digest.",

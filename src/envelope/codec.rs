@@ -17,6 +17,7 @@ use veritar_core::{
 use veritar_io::{BufferPool, BufferedSource, CHUNK_BYTES, ChunkStream, PooledBuffer, Source, leading_zeros};
 
 use crate::bomb_guard::{BombGuard, ZERO_CHUNK};
+use crate::failure_mark;
 use crate::layer::{Decoder, Layer};
 use crate::layer_report::{Format, Integrity, LayerReport};
 use crate::mangled;
@@ -232,6 +233,15 @@ impl DecoderContext {
     /// Does the same as [`Self::skip`] for a 64-bit length.
     pub(crate) fn skip_u64(&mut self, length: u64) -> io::Result<bool> {
         Ok(self.inner.skip(length)? == length)
+    }
+
+    /// Reports and skips this format's [`failure_mark`] if it comes next. Returns whether it did.
+    pub(crate) fn skip_failure_mark(&mut self, mark: &[u8]) -> io::Result<bool> {
+        if self.peek(mark.len())? != mark {
+            return Ok(false);
+        }
+        self.add_finding(&code::SOURCE_REJECTED, self.position(), failure_mark::MESSAGE.to_owned());
+        self.skip(mark.len())
     }
 
     /// Skips zeros and returns their number.

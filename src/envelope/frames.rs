@@ -6,6 +6,7 @@ use std::io;
 use veritar_core::code;
 
 use crate::codec::DecoderContext;
+use crate::failure_mark::zstd_failure_mark;
 use crate::layer_report::Integrity;
 
 /// The numbers of skippable frames, and of frames with and without a checksum.
@@ -19,6 +20,9 @@ pub(crate) struct FrameCounts {
 impl FrameCounts {
     /// Skips the skippable frame at the current position.
     pub(crate) fn skip_frame(&mut self, context: &mut DecoderContext) -> io::Result<()> {
+        if context.skip_failure_mark(&zstd_failure_mark())? {
+            return Ok(());
+        }
         let offset = context.position();
         let Some([_, _, _, _, size @ ..]) = context.peek(8)?.first_chunk::<8>().copied() else {
             return context.fail_truncated("a skippable frame header");

@@ -9,6 +9,7 @@ use veritar_core::{Depth, Limits, bytes_at, to_u64, to_usize};
 use veritar_io::PooledBuffer;
 
 use crate::codec::{self, Codec, DecoderContext, MemberFormat};
+use crate::failure_mark::gzip_failure_mark;
 use crate::inflater::{DeflateDecoder, Inflated, Inflater};
 use crate::layer::Layer;
 use crate::layer_report::{Format, Integrity};
@@ -195,6 +196,7 @@ impl<D: DeflateDecoder> Gzip<D> {
     }
 
     fn after_member(&mut self, context: &mut DecoderContext) -> io::Result<()> {
+        context.skip_failure_mark(&gzip_failure_mark())?;
         match context.peek(2)? {
             [] => context.end(Integrity::Verified),
             [0x1F, 0x8B] => self.state = State::AwaitingHeader,

@@ -70,6 +70,7 @@ mod bzip2;
 mod codec;
 mod compress;
 mod deflate_blocks;
+mod failure_mark;
 mod frames;
 mod gzip;
 mod inflater;
@@ -97,6 +98,7 @@ mod zstd;
 mod zstd_encoder;
 
 pub use age::{EncryptingWriter, StoreKey, has_age_identity};
+pub use failure_mark::{gzip_failure_mark, openpgp_failure_mark, zstd_failure_mark};
 pub use gzip::gzip_header_bytes;
 pub use layer::{Decoder, Layer, OpenedLayer};
 pub use layer_report::{Format, Integrity, LayerReport};

@@ -42,6 +42,7 @@ impl<T> Unsettled<T> {
             return Settled { outcome, value: None };
         }
         let passed_authentication = discard_untrusted(&mut outcome.layers, &mut outcome.findings);
+        raise_failure_marks(&mut outcome.layers);
         outcome.is_forged = !passed_authentication;
         if outcome.is_forged {
             outcome.summary = None;
@@ -95,6 +96,15 @@ impl<T> Unsettled<T> {
     pub(crate) fn add_finding(&mut self, finding: impl FnOnce(&T, &ReadOutcome) -> Option<Finding>) {
         let finding = finding(&self.value, &self.outcome);
         self.outcome.findings.extend(finding);
+    }
+}
+
+/// The mark of an unfinished backup is only a warning for its layer, which is valid. For the archive, it is an error.
+fn raise_failure_marks(layers: &mut [LayerReport]) {
+    for finding in layers.iter_mut().flat_map(|layer| &mut layer.findings) {
+        if finding.code == &code::SOURCE_REJECTED {
+            finding.severity = Severity::Error;
+        }
     }
 }
 

@@ -1,7 +1,7 @@
 //! Lets the user override the severity that a finding gets from its code or rule.
 
 use veritar_core::Finding;
-use veritar_core::code::{Code, Severity};
+use veritar_core::code::{self, Code, Severity};
 
 /// The severities that the user has set for finding codes. If a code is set twice, the last setting applies.
 #[derive(Debug, Clone, PartialEq, Eq, Default)]
@@ -60,6 +60,8 @@ impl SeverityOverrides {
     #[must_use]
     pub fn apply(&self, finding: Finding) -> Finding {
         match self.get(finding.code) {
+            // A rejected archive can be intact, and only the user knows whether the failure of its backup matters.
+            Some(severity) if finding.code == &code::SOURCE_REJECTED => finding.with_severity(severity),
             // A *fixed* code reports damage or unread bytes, and its errors are never lowered. `set` refuses to lower a
             // fixed code that is an error by default. The check here covers the fixed codes that are warnings by
             // default, and become errors only in certain cases.

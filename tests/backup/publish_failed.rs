@@ -1,10 +1,12 @@
-//! Which failed archives are deleted.
+//! What a failed archive contains, and which ones are deleted.
 
 use std::fs;
 use std::io::Write as _;
 use std::num::NonZeroUsize;
 use std::path::PathBuf;
 
+use support::programs;
+use support::shell::Shell;
 use veritar_backup::{Expired, TargetDirectory, expired_failed};
 use veritar_verify::HashAlgorithms;
 
@@ -191,4 +193,74 @@ fn a_missing_folder_is_an_error() {
     let target = tempfile::tempdir().unwrap();
     assert!(expired_failed(&target.path().join("none").as_path().into(), max(1), &"f".into()).is_err());
     assert_eq!(expired_failed(&target.path().into(), max(1), &"f".into()).unwrap(), Expired::default());
+}
+
+/// Runs a backup whose program writes `output` and fails. `copy` is the kept file without its report.
+fn failed_backup(output: &str, options: &str) -> Shell {
+    let shell = Shell::new(&format!(
+        "umask 077; mkdir b site; seq 3000 > site/a; seq 5000 > site/b; echo insecure-test-passphrase > pw
+         tar --sort=name -cf site.tar site; {output} > output"
+    ));
+    let (code, ..) =
+        shell.run(&format!("veritar backup command --to b --name s {options} -- sh -c 'cat output; exit 1'"));
+    assert_ne!(code, 0);
+    shell.ok("cp b/*.failed copy");
+    shell
+}
+
+#[track_caller]
+fn assert_rejected_but_readable(shell: &Shell, file: &str) {
+    let verify = format!("veritar verify {file} --rules none --passphrase-file pw");
+    let report = shell.fails(&format!("{verify} --format json"), 1, &[]);
+    let report: serde_json::Value = serde_json::from_str(&report).unwrap();
+    for finding in report["archives"][0]["findings"].as_array().unwrap() {
+        assert_eq!(finding["severity"] == "error", finding["code"] == "source/rejected", "{finding}");
+    }
+    shell.ok(&format!("{verify} --severity source/rejected=info"));
+
+    let extract = format!("veritar extract {file} --passphrase-file pw --to out");
+    shell.fails(&extract, 1, &[]);
+    shell.ok("test ! -e out");
+    shell.fails(&format!("{extract} --salvage"), 1, &[]);
+    shell.ok("diff -r site out/site");
+
+    shell.fails(&format!("veritar repair {file} --passphrase-file pw --to repaired"), 1, &[]);
+    shell.ok("test ! -e repaired");
+}
+
+#[test]
+fn the_plain_output_of_a_failed_program_is_unchanged_and_fails_by_its_report() {
+    let shell = failed_backup("cat site.tar", "--unencrypted");
+    shell.ok("cmp copy output");
+    assert_rejected_but_readable(&shell, "b/*.failed");
+}
+
+#[test]
+fn the_encoded_output_of_a_failed_program_is_complete_and_fails_without_its_report() {
+    if !programs(&["gpg", "zstd"]) {
+        return;
+    }
+    let gpg = "gpg --batch --no-autostart --pinentry-mode loopback --passphrase-file pw -d copy";
+    for (options, decoder) in [
+        ("--unencrypted --compress gzip", Some("gzip -d < copy")),
+        ("--unencrypted --compress zstd", Some("zstd -d < copy")),
+        ("--passphrase-file pw", Some(gpg)),
+        ("--passphrase-file pw --compress zstd", Some(&format!("{gpg} | zstd -d"))),
+        // gpg cannot read this version.
+        ("--passphrase-file pw --seipd 2", None),
+    ] {
+        println!("{options}");
+        let shell = failed_backup("cat site.tar", options);
+        if let Some(decoder) = decoder {
+            shell.ok(&format!("{decoder} | cmp - output"));
+        }
+        assert_rejected_but_readable(&shell, "copy");
+    }
+}
+
+#[test]
+fn the_complete_members_of_half_an_output_are_salvaged() {
+    let shell = failed_backup("head -c 20000 site.tar", "--passphrase-file pw --compress gzip");
+    shell.fails("veritar extract copy --passphrase-file pw --to out --salvage", 1, &[]);
+    shell.ok("cmp site/a out/site/a; test ! -e out/site/b");
 }

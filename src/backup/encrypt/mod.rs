@@ -4,8 +4,9 @@
 //! tar bytes ─► ArchiveEncoder ─► gzip or zstd ─► OpenPGP ─► SharedWriter ─► the inner writer
 //! ```
 //! An [`ArchiveEncoding`] can be checked before the backup starts. Its [`encoder`](ArchiveEncoding::encoder) takes the
-//! bytes of the archive, and [`ArchiveEncoder::finish`] writes the trailers of all formats. If `finish` is not called
-//! or an error occurs, no trailer is written, so that no reader mistakes an incomplete archive for a complete one.
+//! bytes of the archive, and [`ArchiveEncoder::finish`] writes the trailers of all formats. If the source of the bytes
+//! has failed, the trailers are written with a mark that says so. After a write error, or if the encoder is dropped, no
+//! trailer is written, so that no reader mistakes an incomplete archive for a complete one.
 
 mod openpgp;
 mod certificates;
@@ -22,7 +23,7 @@ use std::io::{self, Write};
 use flate2::GzBuilder;
 use flate2::write::GzEncoder;
 use veritar_core::Secret;
-use veritar_envelope::{ZstdEncoder, zstd_levels};
+use veritar_envelope::{ZstdEncoder, gzip_failure_mark, openpgp_failure_mark, zstd_failure_mark, zstd_levels};
 
 use openpgp::{MessageKeys, MessageWriter};
 use shared_writer::SharedWriter;
@@ -202,9 +203,18 @@ impl<W: Write + Send + 'static> ArchiveEncoder<W> {
     ///
     /// # Errors
     /// Fails if this or an earlier write to the inner writer failed. The archive is then incomplete.
-    pub fn finish(mut self) -> io::Result<W> {
+    pub fn finish(self) -> io::Result<W> {
+        self.finish_with(Compressor::finish)
+    }
+
+    /// Like [`Self::finish`], but marks the innermost layer, if there is one, as that of a failed backup.
+    pub(crate) fn finish_as_failed(self) -> io::Result<W> {
+        self.finish_with(Compressor::finish_as_failed)
+    }
+
+    fn finish_with(mut self, write_trailers: fn(Compressor<W>) -> io::Result<()>) -> io::Result<W> {
         let Some(compressor) = self.compressor.take() else { return Err(self.writer.closed_error()) };
-        let finished = compressor.finish().and_then(|()| self.writer.flush()).and_then(|()| self.writer.take());
+        let finished = write_trailers(compressor).and_then(|()| self.writer.flush()).and_then(|()| self.writer.take());
         finished.map_err(|error| self.writer.fail(error))
     }
 
@@ -265,13 +275,24 @@ impl<W: Write + Send + 'static> Compressor<W> {
             Self::Zstd(encoder) => encoder.finish()?.finish(),
         }
     }
+
+    fn finish_as_failed(self) -> io::Result<()> {
+        let (mut encryptor, mark) = match self {
+            Self::None(Encryptor::None(_)) => return Ok(()),
+            Self::None(Encryptor::OpenPgp(message)) => return message.finish(&openpgp_failure_mark()),
+            Self::Gzip(encoder) => (encoder.finish()?, gzip_failure_mark()),
+            Self::Zstd(encoder) => (encoder.finish()?, zstd_failure_mark()),
+        };
+        encryptor.write_all(&mark)?;
+        encryptor.finish()
+    }
 }
 
 impl<W: Write + Send + 'static> Encryptor<W> {
     fn finish(self) -> io::Result<()> {
         match self {
             Self::None(_) => Ok(()),
-            Self::OpenPgp(message) => message.finish(),
+            Self::OpenPgp(message) => message.finish(&[]),
         }
     }
 }

@@ -138,10 +138,15 @@ pub(super) enum MessageWriter<W: Write + Send + 'static> {
 }
 
 impl<W: Write + Send + 'static> MessageWriter<W> {
-    pub(super) fn finish(self) -> io::Result<()> {
+    /// Ends the message. `last_packets` are encrypted after the literal packet.
+    pub(super) fn finish(self, last_packets: &[u8]) -> io::Result<()> {
         match self {
-            Self::V1(body) => body.finish(),
-            Self::V2(message) => message.finalize().map_err(io_error),
+            Self::V1(body) => body.finish(last_packets),
+            Self::V2(literal) => {
+                let mut encryptor = literal.finalize_one().map_err(io_error)?.ok_or(io::ErrorKind::BrokenPipe)?;
+                encryptor.write_all(last_packets)?;
+                encryptor.finalize().map_err(io_error)
+            }
         }
     }
 }

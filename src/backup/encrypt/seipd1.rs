@@ -81,9 +81,11 @@ impl<W: Write> Seipd1Writer<W> {
         Ok(Self { literal })
     }
 
-    /// Ends both packets.
-    pub(super) fn finish(self) -> io::Result<()> {
-        self.literal.finish()?.finish()
+    /// Ends both packets. `last_packets` are encrypted after the literal packet.
+    pub(super) fn finish(self, last_packets: &[u8]) -> io::Result<()> {
+        let mut encrypter = self.literal.finish()?;
+        encrypter.write_all(last_packets)?;
+        encrypter.finish()
     }
 }
 

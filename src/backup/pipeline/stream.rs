@@ -113,18 +113,34 @@ fn write(
         VerifiedBytes::AsWritten => {
             let tee = Tee { out: writer, verifier, stop };
             let mut encoder: ArchiveEncoder<Tee<ArchiveWriter>> = encoding.encoder_on_threads(tee, threads)?;
-            let report = write_archive(&mut encoder)?;
-            let Tee { out, verifier, .. } = encoder.finish().map_err(write_error)?;
+            let report = write_archive(&mut encoder);
+            let (report, Tee { out, verifier, .. }) = finish_encoding(encoder, report)?;
             drop(verifier);
             Ok((report, out.finish()?))
         }
         VerifiedBytes::BeforeEncryption => {
             let mut tee = Tee { out: encoding.encoder_on_threads(writer, threads)?, verifier, stop };
-            let report = write_archive(&mut tee)?;
+            let report = write_archive(&mut tee);
             let Tee { out, verifier, .. } = tee;
             drop(verifier);
-            let writer = out.finish().map_err(write_error)?;
+            let (report, writer) = finish_encoding(out, report)?;
             Ok((report, writer.finish()?))
+        }
+    }
+}
+
+/// Ends the compression and encryption. That is also done if the product has failed, because the encoder still holds
+/// the last of its output, which may be all of it.
+fn finish_encoding<W: Write + Send + 'static>(
+    encoder: ArchiveEncoder<W>,
+    report: Result<ProductReport, BackupError>,
+) -> Result<(ProductReport, W), BackupError> {
+    match report {
+        Ok(report) => Ok((report, encoder.finish().map_err(write_error)?)),
+        Err(error) => {
+            // If this fails too, the file is truncated, and the first error is still the one to report.
+            let _ = encoder.finish_as_failed();
+            Err(error)
         }
     }
 }

@@ -25,6 +25,7 @@ use super::report::{Encryption, LiteralHeader, ReportBuilder};
 use super::session_keys::SessionKeyPackets;
 use super::signature::SignatureVerifier;
 use super::sniff::describe_data;
+use crate::failure_mark;
 use crate::layer::{Decoder, Layer};
 use crate::layer_report::LayerReport;
 use crate::mangled;
@@ -286,6 +287,13 @@ impl Message {
                     if self.signatures.has_certificates() {
                         let Some(body) = self.read_body(header)? else { return Ok(false) };
                         self.signatures.add_after_content(self.reader.depth(), &body);
+                    }
+                }
+                tag::PADDING if header.length == BodyLength::Definite(failure_mark::TEXT_BYTES.into()) => {
+                    let body = self.reader.read(failure_mark::TEXT.len())?;
+                    if body == failure_mark::TEXT {
+                        let (offset, message) = (self.reader.input_offset(), failure_mark::MESSAGE.to_owned());
+                        self.report.add_once(&code::SOURCE_REJECTED, offset, message, !is_outermost);
                     }
                 }
                 tag if tag::is_ignorable(tag) => {}

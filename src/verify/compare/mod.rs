@@ -54,8 +54,27 @@ pub struct Record {
     backup_time: Option<i64>,
     /// Whether the record is the receipt of an archive that `veritar backup command` has verified and published.
     is_of_published_output: bool,
-    /// Whether this is the report of a backup that did not finish, or was rejected for damaged or missing data.
-    reports_lost_data: bool,
+    /// It is set if this is the report of a backup that may lack data.
+    rejection: Option<Rejection>,
+}
+
+/// The reason why `veritar backup` did not publish an archive.
+#[derive(Clone, Copy)]
+enum Rejection {
+    /// The run did not finish, for example because the backup program failed.
+    Unfinished,
+    /// The verification found damaged or missing data.
+    LostData,
+}
+
+impl Rejection {
+    fn finding(self, report: &str) -> Finding {
+        let (severity, message) = match self {
+            Self::Unfinished => (Severity::Error, format!("{report} says that this backup did not finish")),
+            Self::LostData => (Severity::Warning, format!("{report} says that this backup failed")),
+        };
+        file_finding(&code::SOURCE_REJECTED, message).with_severity(severity)
+    }
 }
 
 #[derive(Clone)]
@@ -163,7 +182,7 @@ impl Record {
             is_sha256_assumed: false,
             backup_time: None,
             is_of_published_output: false,
-            reports_lost_data: false,
+            rejection: None,
         }
     }
 
@@ -262,8 +281,8 @@ impl Record {
             RecordContent::Unreadable(reason) => self.unusable(reason),
         };
 
-        if self.reports_lost_data {
-            findings.push(file_finding(&code::SOURCE_REJECTED, format!("{with} says that this backup failed")));
+        if let Some(rejection) = self.rejection {
+            findings.push(rejection.finding(with));
         }
 
         // The time in a receipt is only used if its digest matches. An equal size is too weak, because tar pads

@@ -7,7 +7,7 @@ use veritar_core::from_hex;
 use veritar_history::document::{Overall, Receipt, TOOL_NAME, parse_json};
 use veritar_history::name_before_rejection;
 
-use super::{Record, RecordContent, RecordedDigest};
+use super::{Record, RecordContent, RecordedDigest, Rejection};
 
 pub(super) fn parse(origin: &str, json: &[u8]) -> Record {
     match Receipt::parse(json) {
@@ -19,10 +19,16 @@ pub(super) fn parse(origin: &str, json: &[u8]) -> Record {
             let is_of_published_output = receipt.product == "command" && receipt.has_passed();
             let is_rejected = origin.strip_suffix(".json").and_then(name_before_rejection).is_some();
             let is_unfinished = is_rejected && receipt.verdict == Overall::Error;
-            let reports_lost_data = is_unfinished || (is_rejected && has_lost_data(&receipt));
+            let rejection = if is_unfinished {
+                Some(Rejection::Unfinished)
+            } else if is_rejected && has_lost_data(&receipt) {
+                Some(Rejection::LostData)
+            } else {
+                None
+            };
             let content =
                 if is_unfinished { RecordContent::None("the backup did not finish") } else { digests(&receipt) };
-            Record { backup_time, is_of_published_output, reports_lost_data, ..Record::new(origin, content) }
+            Record { backup_time, is_of_published_output, rejection, ..Record::new(origin, content) }
         }
         Err(error) if error.classify() == Category::Data && is_other_document(json) => {
             Record::new(origin, RecordContent::None("it is not a veritar receipt"))

@@ -28,6 +28,9 @@ const UNEXPLAINED_BYTES: [&Code; 6] = [
     &code::TAR_PARTIAL_BLOCK,
 ];
 
+/// These errors say where an archive comes from. They are no damage, and a repair must not remove them.
+const MARKS: [&Code; 2] = [&code::SALVAGE_UNPROVED, &code::SOURCE_REJECTED];
+
 /// The result of reading the layers and headers of an archive, without salvaging.
 pub(super) struct ArchiveCheck {
     pub(super) outcome: ReadOutcome,
@@ -40,7 +43,7 @@ impl ArchiveCheck {
     pub(super) fn of(archive: Archive, options: &ReadOptions, secrets: &mut dyn SecretProvider) -> Result<Self, Error> {
         let outcome = walk(archive, SkipAllSink, options, secrets)?.settle().outcome;
         let is_damage = |finding: &&Finding| {
-            let is_error = finding.severity == Severity::Error && finding.code != &code::SALVAGE_UNPROVED;
+            let is_error = finding.severity == Severity::Error && !MARKS.contains(&finding.code);
             is_error || finding.code == &code::TAR_END_MISSING
         };
         let damage = outcome.all_findings().filter(is_damage).cloned().collect();
@@ -55,6 +58,12 @@ impl ArchiveCheck {
     /// Whether the content is a single file, such as a dump.
     pub(super) fn is_single_file(&self) -> bool {
         self.outcome.summary.is_some_and(|summary| summary.format == Format::File)
+    }
+
+    /// Returns the error which says that the backup that wrote the archive did not finish.
+    pub(super) fn unfinished(&self) -> Option<&Finding> {
+        let mut findings = self.outcome.all_findings();
+        findings.find(|finding| finding.code == &code::SOURCE_REJECTED && finding.severity == Severity::Error)
     }
 
     pub(super) fn is_zip(&self) -> bool {

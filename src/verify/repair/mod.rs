@@ -306,7 +306,13 @@ impl<F: NewFile> RepairJob<'_, F> {
                 }
             }
         }
-        self.salvage(&check)
+        let repaired = self.salvage(&check)?;
+
+        // The file of an unfinished backup may need no repair, but it must not be called intact.
+        if self.damage.is_empty() {
+            self.damage.extend(check.unfinished().cloned());
+        }
+        Ok(repaired)
     }
 
     /// Returns the errors that the sizes and the checksum files of single parts show.

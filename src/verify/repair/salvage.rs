@@ -90,6 +90,9 @@ impl<F: NewFile> RepairJob<'_, F> {
             // that file, so it is at best probably complete.
             assessment.certainty = assessment.certainty.max(Certainty::Probable);
         }
+        if check.unfinished().is_some() {
+            assessment.certainty = Certainty::Partial;
+        }
         if self.damage.is_empty() {
             self.damage.extend(check.unexplained_bytes().cloned());
         }

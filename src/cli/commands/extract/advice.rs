@@ -30,6 +30,8 @@ impl Advice {
             "To get what can be recovered, add --salvage."
         } else if has_error(|error| [&code::EXTRACT_REFUSED, &code::EXTRACT_CHAIN_GAP].contains(&error.code)) {
             "To get all other members, add --salvage."
+        } else if has_error(|error| error.code == &code::SOURCE_REJECTED) && args.increments.is_empty() {
+            "To get what the failed backup has written, add --salvage."
         } else if has_error(is_unknown_content) {
             "To get the decoded content as it is, add --salvage."
         } else {
