@@ -1,6 +1,8 @@
 //! What `veritar backup swarm` leaves behind if the target is full or read-only, as `docs/reference/clusters.md` says.
 //! Each run has its own mount namespace, so these tests need root.
 
+mod retention;
+
 use std::process::Output;
 
 use support::launch::{text, tool, veritar_path, wrapper};
