@@ -75,6 +75,7 @@ mod packed;
 mod part;
 mod receipts;
 mod record;
+mod run_warnings;
 mod rehearsals;
 mod readiness;
 mod render;

@@ -3,7 +3,7 @@
 use veritar_core::code::{self, Code, Severity};
 use veritar_core::{Location, escaped_short};
 use veritar_history::cluster::{AuditedArchive as _, PartKind};
-use veritar_history::document::{ArchiveRecord, Finding, Overall};
+use veritar_history::document::{ArchiveRecord, Finding};
 use veritar_history::{BackupFile, Facts};
 use veritar_steps::{flaws, severity_options};
 
@@ -61,33 +61,6 @@ pub(crate) fn decay_warning(record: &ArchiveRecord, reason: &str) -> veritar_cor
     let mut warning = veritar_core::Finding::new(&code::AUDIT_OLDER_DAMAGED, Location::whole(), message);
     warning.fix = record.problems().next().map(|problem| problem.help.to_string());
     warning.with_severity(Severity::Warning)
-}
-
-/// Warns if a background process may have failed to write its part of the archive.
-///
-/// The warning names an earlier backup, but the restore does not fall back to it. The process may be a harmless
-/// service, and that backup may be months old.
-pub(crate) fn unchecked_writer_warning(
-    record: &ArchiveRecord,
-    records: &[ArchiveRecord],
-) -> Option<veritar_core::Finding> {
-    let receipt = record.receipt.as_ref().filter(|receipt| receipt.has_unchecked_writer)?;
-    let passed = records.iter().filter(|other| !other.is_deleted && other.verdict == Overall::Pass);
-    let alternative = passed
-        .filter(|other| other.directory() == record.directory())
-        .filter_map(|other| Some((other, other.receipt.as_ref()?)))
-        .filter(|(_, other)| other.series == receipt.series && other.job == receipt.job)
-        .filter(|(_, other)| other.created < receipt.created && !other.has_unchecked_writer)
-        .max_by_key(|(_, other)| other.created);
-
-    let name = |record: &ArchiveRecord| escaped_short(record.file_name().as_bytes());
-    let offer = alternative.map(|(other, _)| format!("; the last backup before it without one is {}", name(other)));
-    let message = format!(
-        "{} may be incomplete, because the backup command left a background process{}",
-        name(record),
-        offer.unwrap_or_default()
-    );
-    Some(veritar_core::Finding::new(&code::AUDIT_UNCHECKED_WRITER, Location::whole(), message))
 }
 
 /// Returns further sentences about the errors with which a flawed archive is restored.

@@ -1,5 +1,6 @@
 //! Interprets the output and errors of client programs: `docker` and `kubectl`.
 
+use veritar_history::document::RunFinding;
 use veritar_io::process::{Command, CommandError, CommandFailure, CommandRun};
 
 use crate::error::BackupError;
@@ -31,8 +32,9 @@ pub(crate) fn with_hint(error: BackupError, hint: &str) -> BackupError {
     }
 }
 
-/// Returns a warning if a program logged errors although it succeeded.
-pub(crate) fn logged_errors(run: &CommandRun) -> Option<String> {
+/// Returns a warning for each kind of error that a program logged although it succeeded. An error that occurs every
+/// night thus hides no new one.
+pub(crate) fn logged_errors(run: &CommandRun) -> Vec<RunFinding> {
     let error_markers = ["level=error", "level=fatal", r#""level":"error""#, r#""level":"fatal""#, "erro[", "fata["];
     let mut errors = run.stderr_lines();
     errors.retain(|line| {
@@ -40,12 +42,9 @@ pub(crate) fn logged_errors(run: &CommandRun) -> Option<String> {
         error_markers.iter().any(|marker| line.contains(marker))
     });
 
-    let last = errors.last()?;
-    let logged = match errors.len() {
-        1 => "1 error".to_owned(),
-        count => format!("{count} errors, of which the last is"),
-    };
-    Some(format!("the command succeeded but logged {logged}: {last}; see `ran` in the receipt"))
+    errors.sort_by_cached_key(|line| RunFinding::kind_of_error(line));
+    let kinds = errors.chunk_by(|one, other| RunFinding::kind_of_error(one) == RunFinding::kind_of_error(other));
+    kinds.filter_map(|lines| Some(RunFinding::logged_error(lines.last()?, lines.len()))).collect()
 }
 
 #[cfg(test)]
@@ -56,7 +55,7 @@ mod tests {
     fn logged_errors_are_counted() {
         for (stderr, expected) in [
             ("level=error a\n", "logged 1 error: level=error a;"),
-            ("level=error a\nlevel=error b\n", "logged 2 errors, of which the last is: level=error b;"),
+            ("level=error a 1\nlevel=error a 2\n", "logged 2 errors, of which the last is: level=error a 2;"),
         ] {
             let run = CommandRun {
                 exit: veritar_io::process::ExitStatus::Code(0),
@@ -68,7 +67,7 @@ mod tests {
                 left_background: false,
                 has_unchecked_writer: false,
             };
-            let warning = logged_errors(&run).unwrap();
+            let warning = &logged_errors(&run)[0].message;
             assert!(warning.contains(expected), "{warning}");
         }
     }

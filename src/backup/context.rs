@@ -10,7 +10,7 @@ use std::sync::{Arc, Mutex, PoisonError};
 use std::time::{Duration, Instant, SystemTime};
 
 use serde::{Deserialize, Serialize};
-use veritar_history::document::Machine;
+use veritar_history::document::{Machine, RunFinding};
 use veritar_io::process::{
     Command, CommandError, CommandFailure, CommandProgress, CommandRun, ExitStatus, ProgressHandler, run_command,
 };
@@ -40,7 +40,7 @@ pub struct BackupContext {
     progress: ProgressHandler,
     commands: Arc<Mutex<Vec<CommandRecord>>>,
     errors: Arc<Mutex<Vec<BackupError>>>,
-    warnings: Arc<Mutex<Vec<String>>>,
+    warnings: Arc<Mutex<Vec<RunFinding>>>,
 }
 
 /// A command that was run, or that failed to start.
@@ -99,12 +99,12 @@ impl BackupContext {
     }
 
     /// Adds a warning to the receipt. The warning is kept even if the product fails later.
-    pub fn add_warning(&self, warning: String) {
-        self.warnings.lock().unwrap_or_else(PoisonError::into_inner).push(warning);
+    pub fn add_warning(&self, warning: impl Into<RunFinding>) {
+        self.warnings.lock().unwrap_or_else(PoisonError::into_inner).push(warning.into());
     }
 
     /// Removes and returns the warnings that were added so far.
-    pub(crate) fn take_warnings(&self) -> Vec<String> {
+    pub(crate) fn take_warnings(&self) -> Vec<RunFinding> {
         std::mem::take(&mut *self.warnings.lock().unwrap_or_else(PoisonError::into_inner))
     }
 
@@ -162,7 +162,7 @@ impl BackupContext {
         command.waits_for_background = true;
         let run = self.stream(action, &command, out)?;
         if run.has_unchecked_writer {
-            self.add_warning(UNCHECKED_WRITER.to_owned());
+            self.add_warning(RunFinding::unchecked_writer(UNCHECKED_WRITER));
         }
         Ok(run)
     }

@@ -11,7 +11,7 @@ use veritar_archive::{
     DatabaseLimits, PackOptions, PathSelector, SQLITE_SIDECARS, SkipReason, estimate_size, is_sqlite_file, pack_all,
 };
 use veritar_core::{escaped_path, escaped_short, normalized};
-use veritar_history::document::Scope;
+use veritar_history::document::{RunCode, RunFinding, Scope};
 use veritar_verify::NamePattern;
 
 use crate::context::BackupContext;
@@ -136,11 +136,12 @@ impl Tree<'_> {
         let excluded: Vec<_> = summary.skipped.extract_if(.., |file| file.reason == SkipReason::Excluded).collect();
         let mut report = ProductReport::default();
         for target in excluded.iter().filter(|file| !self.selects(&file.path)) {
-            report.warnings.push(format!(
-                "{} was left out, because it is the target directory under another path; exclude it, or choose a \
-                 target on another disk",
-                escaped_short(&target.path)
-            ));
+            let path = escaped_short(&target.path);
+            let message = format!(
+                "{path} was left out, because it is the target directory under another path; exclude it, or choose a \
+                 target on another disk"
+            );
+            report.warnings.push(RunFinding::new(RunCode::FileSkipped, path, message));
         }
         report.add_packed(&summary);
         report.facts.extend((!excluded.is_empty()).then(|| ("excluded", excluded.len().to_string())));

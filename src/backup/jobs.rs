@@ -9,7 +9,7 @@ use std::path::Path;
 use jiff::Timestamp;
 use veritar_core::{escaped_path, escaped_short, shell_quoted};
 use veritar_history::Baseline;
-use veritar_history::document::{DatabaseIdentity, Jobs, PathPresence, Receipt, Standing};
+use veritar_history::document::{DatabaseIdentity, Jobs, PathPresence, Receipt, RunFinding, Standing};
 
 use crate::naming::command_series;
 use crate::publish::{Retention, StoredReceipts};
@@ -32,19 +32,21 @@ pub fn join_job(
     let is_first_run = !jobs.last_backups().iter().any(|last| last.is_of_job(receipt));
     let wider = jobs.last_backups().iter().find(|last| receipt.follows(last) && !receipt.covers(last));
     match wider {
-        Some(other) if is_first_run && receipt.is_of_other_database(other) => receipt.add_warning(format!(
-            "this seems to be a dump of another database than {}, so it does not replace that archive; check the \
+        Some(other) if is_first_run && receipt.is_of_other_database(other) => {
+            receipt.add_warning(RunFinding::retention(format!(
+                "this seems to be a dump of another database than {}, so it does not replace that archive; check the \
              command, and give each database its own --name",
-            escaped_short(other.archive.as_bytes())
-        )),
-        Some(wider) if is_first_run => receipt.add_warning(format!(
+                escaped_short(other.archive.as_bytes())
+            )))
+        }
+        Some(wider) if is_first_run => receipt.add_warning(RunFinding::retention(format!(
             "this backup leaves out {}, so veritar keeps {}; if the change is intended and lasting, run \
              `veritar series {} --accept {}`; if these are two jobs, nothing needs to be done",
             receipt.describe_omissions(wider),
             escaped_short(wider.archive.as_bytes()),
             escaped_path(directory),
             escaped_short(series.id.name.as_bytes())
-        )),
+        ))),
         _ => receipt.inherit_sizes(&series.peers(receipt)),
     }
 }
@@ -61,7 +63,7 @@ pub(crate) fn warn_about_changing_paths(receipt: &mut Receipt, history: &StoredR
     };
     let Some(earlier) = history.receipts.iter().rfind(is_left_behind) else { return };
     let join = |old: &str| shell_quoted(&format!("{old}={}", command_series("NAME")));
-    receipt.add_warning(format!(
+    receipt.add_warning(RunFinding::retention(format!(
         "this backup starts a new series because its paths have changed, so it never deletes {} or older archives; if \
          they are from the same job, add `--name NAME` to it, and after its next backup join each earlier series, as in \
          `veritar series {} --continue {} --continue {}`",
@@ -69,7 +71,7 @@ pub(crate) fn warn_about_changing_paths(receipt: &mut Receipt, history: &StoredR
         shell_quoted(&directory.to_string_lossy()),
         join(&earlier.family),
         join(&receipt.family)
-    ));
+    )));
 }
 
 /// Looks up a path on this machine. If its age is unknown, it is taken for old.

@@ -44,6 +44,7 @@
 //! let options = BackupOptions {
 //!     target: target.path().into(),
 //!     required_mount: None,
+//!     level: None,
 //!     lock_timeout: Duration::ZERO,
 //!     name: None,
 //!     series: None,
@@ -162,7 +163,7 @@ pub use encrypt::{CertificateError, EncryptError};
 pub use jobs::join_job;
 pub use kubernetes::VolumeSource;
 pub use level::{
-    EarlierBackups, IncrementalMode, LevelEvidence, MissingFiles, SnapshotChange, SourceTree, record_level,
+    EarlierBackups, IncrementalMode, LevelEvidence, MissingFiles, SnapshotChange, Source, SourceTree, record_level,
 };
 pub use product::{Inspection, ProductFormat, ProductReport};
 pub use publish::{

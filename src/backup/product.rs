@@ -8,7 +8,7 @@ use std::io::Write;
 
 use veritar_archive::{ChangedFile, FileChange, PackSummary};
 use veritar_core::{Secret, escaped_short};
-use veritar_history::document::Scope;
+use veritar_history::document::{RunCode, RunFinding, Scope};
 use veritar_history::is_volatile_path;
 use veritar_io::process::Command;
 
@@ -18,9 +18,6 @@ use crate::level::{IncrementalMode, SourceTree};
 
 /// The maximum number of skipped or changed files that get a warning of their own.
 const MAX_LISTED_FILES: usize = 100;
-
-/// The maximum number of files that a receipt lists for `status` and `audit`, because they changed.
-const MAX_CHANGED_FILES: usize = 5;
 
 /// Returns whether the built-in rule set `id` applies to backups of `product`. Other rule sets are excluded, so that a
 /// backup cannot pass by looking like the backup of a different product.
@@ -101,8 +98,10 @@ pub struct Inspection {
     pub unlock_key: Option<Secret>,
     /// Facts for the receipt, such as versions and addresses. Each is a name and an escaped value.
     pub facts: Vec<(&'static str, String)>,
-    /// Warnings for the receipt.
+    /// Advice for the receipt.
     pub warnings: Vec<String>,
+    /// A reason to expect an incomplete backup.
+    pub incompleteness: Option<RunFinding>,
     /// The estimated size of the archive.
     pub expected_bytes: Option<u64>,
     /// The format of the bytes that the product writes.
@@ -168,10 +167,8 @@ impl fmt::Display for PlannedStep {
 pub struct ProductReport {
     /// More facts for the receipt.
     pub facts: Vec<(&'static str, String)>,
-    /// More warnings for the receipt.
-    pub warnings: Vec<String>,
-    /// The escaped paths of the first files that may be inconsistent, because they changed while they were read.
-    pub changed_files: Vec<String>,
+    /// More findings for the receipt.
+    pub warnings: Vec<RunFinding>,
     /// Whether veritar has packed the archive from files.
     pub is_packed: bool,
 }
@@ -181,19 +178,30 @@ impl ProductReport {
     pub(crate) fn add_packed(&mut self, packed: &PackSummary) {
         self.facts.push(("members", packed.members.to_string()));
         self.is_packed = true;
-        // A log only grows, so the part that was read is consistent.
-        let may_be_torn = |file: &&ChangedFile| {
-            matches!(file.change, FileChange::Modified | FileChange::Size { .. }) && !is_volatile_path(&file.path)
-        };
-        let torn = packed.changed.iter().filter(may_be_torn).take(MAX_CHANGED_FILES);
-        self.changed_files.extend(torn.map(|file| escaped_short(&file.path)));
-
-        let skipped = packed.skipped.iter().map(|file| format!("{}: {}", escaped_short(&file.path), file.reason));
-        let changed = packed.changed.iter().map(|file| format!("{} {}", escaped_short(&file.path), file.change));
-        self.warnings.extend(skipped.chain(changed).take(MAX_LISTED_FILES));
-        let count = packed.skipped.len() + packed.changed.len();
-        if count > MAX_LISTED_FILES {
-            self.warnings.push(format!("{} more files were skipped or changed", count - MAX_LISTED_FILES));
+        let skipped = packed.skipped.iter().map(|file| {
+            let path = escaped_short(&file.path);
+            RunFinding::new(RunCode::FileSkipped, &path, format!("{path}: {}", file.reason))
+        });
+        let mut findings: Vec<RunFinding> = skipped.chain(packed.changed.iter().map(change_finding)).collect();
+        findings.sort_by_key(|finding| (finding.is_note, finding.code));
+        let unlisted = findings.iter().skip(MAX_LISTED_FILES).filter(|finding| !finding.is_note).count();
+        self.warnings.extend(findings.into_iter().take(MAX_LISTED_FILES));
+        if unlisted > 0 {
+            let message = format!("{unlisted} more files were skipped or changed");
+            self.warnings.push(RunFinding::new(RunCode::FileSkipped, "more files", message));
         }
     }
+}
+
+fn change_finding(file: &ChangedFile) -> RunFinding {
+    let code = match file.change {
+        FileChange::Modified | FileChange::Size { .. } => RunCode::FileChanged,
+        FileChange::Gone | FileChange::Entries => RunCode::FileSkipped,
+        FileChange::Removed => RunCode::Advice,
+    };
+    let path = escaped_short(&file.path);
+    let mut finding = RunFinding::new(code, &path, format!("{path} {}", file.change));
+    // Logs and caches change all the time, and the part of a log that was read is consistent.
+    finding.is_note = is_volatile_path(&file.path);
+    finding
 }

@@ -1696,6 +1696,10 @@ codes! {
         "the backup command left a background process",
         "veritar could not see the exit code of that process. If it was writing the backup and failed, data is missing although the archive is intact.",
         "Check the data before you rely on this archive. Let the script wait for the process with `wait $!`. If it is a service, start it with `>/dev/null 2>&1`.";
+    AUDIT_MAY_BE_INCOMPLETE = "audit/may-be-incomplete", Incomplete, Warning, Fail,
+        "the backup run warned that data may be missing",
+        "The archive is intact, but the product logged an error, was not healthy, or changed while it was backed up.",
+        "Read the warning in the receipt, correct its cause, and run the backup again. If it is harmless, add `--severity audit/may-be-incomplete=info`.";
     AUDIT_TWO_MACHINES = "audit/two-machines", Late, Warning, Fail,
         "two machines write to a series after one has replaced the other",
         "If the job still runs on the replaced machine, the restore steps may bring back outdated data.",

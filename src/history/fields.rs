@@ -36,12 +36,12 @@ pub(crate) enum FieldKind {
     Level(Level),
 }
 
-/// What a name says about the extent of a backup.
+/// The extent of a backup.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Level {
-    /// The name has a word such as `full`.
+    /// It has all files.
     Full,
-    /// The name has a word such as `incr` or `diff`.
+    /// It has the changes since an earlier backup. This includes differential backups.
     Incremental,
 }
 

@@ -41,6 +41,7 @@ mod order;
 mod series;
 mod size;
 mod text_or_bytes;
+mod undated_path;
 
 pub use backup_time::{BackupTime, TimeSource};
 pub use baseline::{AcceptedLoss, Baseline, ItemChoices, Loss, Sighting};
@@ -55,7 +56,7 @@ pub use facts::{
     suggests_data_loss,
 };
 pub use fields::Level;
-pub use level::{DatedSample, PathSample};
+pub use level::{Absence, ArchivedFiles, DirectoryTime, MemberHashes, PathSample, looks_full};
 pub use loss::LossEvidence;
 pub use order::{CLOCK_TOLERANCE, SeriesPosition, in_order, longest_ascent, plausible_times};
 pub use series::{

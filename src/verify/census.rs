@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use veritar_core::{
     Entry, EntryKind, MAX_PATH_BYTES, TableSize, TableSizes, base_name, clipped_path, known_size, normalized,
 };
-use veritar_history::{Census, CensusTaker, DatabaseSize, Facts, PathSample, Unreadable};
+use veritar_history::{Census, CensusTaker, DatabaseSize, Facts, Unreadable};
 use veritar_probe::{ProbeResult, has_rows};
 
 /// The dumps of `pg_dump --format directory` in one archive are measured up to this many tables.
@@ -31,7 +31,6 @@ pub(crate) struct MemberCensus {
     pub(crate) current: CurrentFile,
     /// The modification time of the oldest file.
     pub(crate) oldest_file: Option<i64>,
-    pub(crate) paths: Option<Box<PathSample>>,
     is_single_file: bool,
     /// The census and the volatile bytes of a single file.
     only_database: Option<(Census, u64)>,
@@ -53,24 +52,17 @@ impl MemberCensus {
 
     pub(crate) fn identify_files(&mut self) {
         self.taker.take_fingerprints();
-        self.paths = Some(Box::default());
     }
 
     pub(crate) fn add_entry(&mut self, entry: &Entry<'_>) {
         if entry.kind == EntryKind::Directory {
             clipped_path(entry.path).clone_into(&mut self.directory);
-            if let Some(paths) = &mut self.paths {
-                paths.add_directory(entry.path, entry.mtime.seconds);
-            }
         } else if entry.kind.is_file() || entry.kind == EntryKind::Hardlink {
             self.current.modified = entry.mtime.seconds;
             self.oldest_file = Some(self.oldest_file.unwrap_or(i64::MAX).min(entry.mtime.seconds));
             self.current.bytes = known_size(entry.size).unwrap_or_default();
             self.current.is_counted = false;
             self.taker.add_file(entry.path, self.current.bytes);
-            if let Some(paths) = &mut self.paths {
-                paths.add_file(entry.path, self.current.bytes, self.current.modified);
-            }
             if entry.kind == EntryKind::Hardlink {
                 self.taker.add_unread(entry.path);
             } else if entry.size == 0 {

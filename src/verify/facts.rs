@@ -2,11 +2,11 @@
 
 use std::collections::BTreeMap;
 
-use veritar_core::{Entry, Finding, LayerFormat, code, normalized, to_u64};
+use veritar_core::{Container, Entry, Finding, LayerFormat, code, normalized, to_u64};
 use veritar_envelope::{Format, LayerReport};
 use veritar_history::{
-    BackupSize, ChainLink, Facts, InnerSnapshotArchives, ListingReader, LossSigns, Packaging, PackagingLayer,
-    ProfileTaker, SizeChange, SnapshotArchive,
+    ArchivedFiles, BackupSize, ChainLink, Facts, InnerSnapshotArchives, ListingReader, LossSigns, Packaging,
+    PackagingLayer, ProfileTaker, SizeChange, SnapshotArchive,
 };
 use veritar_rule::Evaluation;
 
@@ -44,6 +44,10 @@ pub(crate) struct FactCollector {
     pub(crate) duplicity_changes: Option<Box<ChangeList>>,
     watched: Option<Vec<String>>,
     backup: Option<BackupSurvey>,
+    paths: Option<Box<ArchivedFiles>>,
+    inner_paths: Option<Box<ArchivedFiles>>,
+    /// The number of members that are named like archives and were written during the backup, but were not read.
+    unread_new_archives: u64,
     has_encrypted_content: bool,
     listing: Option<Box<ListingReader>>,
     inner_snapshot_archives: InnerSnapshotArchives,
@@ -71,6 +75,14 @@ impl FactCollector {
         if self.backup.is_some() {
             self.census.identify_files();
         }
+        if request.wants_paths || self.backup.is_some_and(|backup| backup.paths_since.is_some()) {
+            self.paths = Some(Box::default());
+        }
+    }
+
+    /// Whether the command of the backup may have written this member, so that it may be an increment.
+    pub(crate) fn is_new(&self, entry: &Entry<'_>) -> bool {
+        self.backup.and_then(|backup| backup.paths_since).is_some_and(|start| entry.mtime.seconds >= start)
     }
 
     fn start_profile(&mut self) {
@@ -103,6 +115,12 @@ impl FactCollector {
 
     pub(crate) fn add_entry(&mut self, entry: &Entry<'_>) {
         self.census.add_entry(entry);
+        if let Some(paths) = &mut self.paths {
+            paths.add(entry);
+            if entry.kind.is_file() && self.is_new(entry) && ArchivedFiles::is_named_like_archive(entry.path) {
+                self.unread_new_archives += 1;
+            }
+        }
         if let Some(sets) = &mut self.duplicity_sets {
             sets.add_file(entry.path);
         }
@@ -147,6 +165,13 @@ impl FactCollector {
     /// Adds what the findings about the inner archive at `path` do not show.
     fn add_inner(&mut self, path: &[u8], inner: &Facts) {
         self.inner_snapshot_archives.add(self.census.current.modified, self.census.current.bytes, inner);
+        let is_tar = inner.packaging.as_ref().is_some_and(|packaging| packaging.container == Some(Container::Tar));
+        if is_tar && let Some(paths) = &inner.paths {
+            self.inner_paths.get_or_insert_default().merge(paths);
+        }
+        if ArchivedFiles::is_named_like_archive(path) && inner.paths.is_some() {
+            self.unread_new_archives = self.unread_new_archives.saturating_sub(1);
+        }
         let further = inner.losses.further_files();
         if further > 0 && self.further_absent_files.len() < MAX_INNER_ARCHIVES {
             self.further_absent_files.insert(normalized(path).into_owned(), further);
@@ -170,7 +195,13 @@ impl FactCollector {
         let non_directories = members.entries.saturating_sub(members.directories);
         let snapshot_archive = SnapshotArchive::of(non_directories, members.directories, listed, has_access_times)
             .map(|archive| SnapshotArchive { oldest_file: self.census.oldest_file, ..archive });
-        let paths = self.census.paths.take();
+        let (mut paths, mut inner_paths) = (self.paths.take(), self.inner_paths.take());
+        if let Some(inner) = &mut inner_paths {
+            inner.has_unread_archive = self.unread_new_archives > 0;
+        }
+        if let Some(paths) = &mut paths {
+            paths.has_unread_archive = self.unread_new_archives > 0 || inner_paths.is_some();
+        }
         let (census, profile) = (std::mem::take(&mut self.census), self.profile.take());
         let (mut census, volatile_bytes) = if is_complete { census.finish().unzip() } else { (None, None) };
         let has_encrypted_names = self.has_encrypted_content || packaging.is_encrypted();
@@ -181,6 +212,7 @@ impl FactCollector {
             census: census.map(Box::new),
             profile: if is_complete { profile.map(|taker| Box::new(taker.finish())) } else { None },
             paths,
+            inner_paths,
             volatile_bytes,
             packaging: Some(packaging),
             link: if omits_files { ChainLink::Incremental } else { ChainLink::Full },

@@ -42,6 +42,7 @@ pub fn backup_options(folder: &Path) -> BackupOptions {
     BackupOptions {
         target: folder.into(),
         required_mount: None,
+        level: None,
         lock_timeout: Duration::ZERO,
         series: None,
         plan_entry: None,

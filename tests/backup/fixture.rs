@@ -135,6 +135,7 @@ impl Fixture {
         BackupOptions {
             target: self.target.path().into(),
             required_mount: None,
+            level: None,
             lock_timeout: Duration::ZERO,
             series: None,
             plan_entry: None,

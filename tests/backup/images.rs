@@ -526,6 +526,7 @@ fn changed_and_skipped_files_are_reported() {
     let mut out = AppendToFiles { files, bytes: 0 };
     let made = images.write_archive(&context(), &mut out).unwrap();
     let [changed, skipped] = &made.warnings[..] else { panic!("{:?}", made.warnings) };
+    let (changed, skipped) = (&changed.message, &skipped.message);
     // An upload that goes on is not worth a warning.
     assert!(changed.contains("/other/data changed from ") && !changed.contains("_uploads"), "{changed}");
     assert!(skipped.contains("other/socket: skipped, because tar cannot store sockets"), "{skipped}");

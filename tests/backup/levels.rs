@@ -117,8 +117,61 @@ fn newer_in_a_script_file_keeps_the_full_backup_but_is_not_ready() {
     run(&site, "mkdir out; for archive in $(archives); do tar -C out -xf $archive; done; diff -r app out/app");
     assert_eq!(audit(&site).0, 1);
 
-    run(&site, "rm stamp; night -- sh script");
-    assert_eq!((run(&site, "archives").lines().count(), audit(&site).0), (1, 0));
+    // Each run warns until the user has decided.
+    let output = run(&site, "rm stamp; night -q -- sh script");
+    assert!(output.contains("--level incremental"), "{output}");
+    assert_eq!((run(&site, "archives").lines().count(), audit(&site).0), (4, 0));
+
+    let output = run(&site, "night -q --level incremental -- sh script; rm stamp; night -q --level full -- sh script");
+    assert_eq!((run(&site, "archives").lines().count(), output.as_str()), (1, ""));
+}
+
+#[test]
+fn a_stated_chain_is_silent_and_ready_and_expires() {
+    let site = old_site();
+    let full = "night -q --level full -- tar -c app; touch stamp";
+    let increment = "-q --level incremental -- sh -c 'find app -type f -newer stamp | tar -cT -'; touch stamp";
+    // The second increment is empty.
+    let week =
+        format!("{full}; sleep 0.02; seq 5 > app/upload; night {increment}; back_up {increment}; night {increment}");
+    for _ in 0..2 {
+        assert_eq!(run(&site, &format!("{week}; veritar status -q b")), "");
+        assert_eq!(run(&site, "archives").lines().count(), 4);
+        assert_steps_restore_the_source(&site);
+    }
+}
+
+#[test]
+fn a_plan_states_the_level() {
+    let site = old_site();
+    let common = "[common]\nto = 'b'\nunencrypted = true\nkeep-last = 1\n";
+    let entry = |level: &str, path: &str| {
+        format!("[[command]]\nname = 'app'\nsuffix = 'tar'\nlevel = '{level}'\nrun = 'tar -c {path}'\n")
+    };
+    site.write("plan.toml", [common, &entry("full", "app"), &entry("incremental", "app/env")].concat().as_bytes());
+    assert_eq!(run(&site, "for n in 1 2; do veritar backup all plan.toml -q 2>&1; done"), "");
+    assert_eq!(run(&site, "archives").lines().count(), 2);
+    assert_steps_restore_the_source(&site);
+}
+
+#[test]
+fn a_stated_full_backup_does_not_overrule_tar() {
+    for option in ["-g state", "-N ./stamp", "--after-date=./stamp", "--newer-mtime ./stamp"] {
+        let site = old_site();
+        run(&site, &format!("night -- tar -g state -c app; touch stamp; night --level full -- tar {option} -c app"));
+        assert_eq!(run(&site, "archives").lines().count(), 2, "{option}");
+    }
+}
+
+#[test]
+fn a_confirmation_lasts_if_the_command_states_a_full_backup() {
+    let site = old_site();
+    let night = "night -q --level full -- tar -c app";
+    let output = run(&site, &format!("{night}; rm app/page* app/env; seq 99 > app/new; {night}"));
+    let confirm = output.split('`').find(|text| text.contains("--full")).unwrap();
+    run(&site, &format!("{confirm}; touch -d '9 days ago' app/old{{1..6}}; {night}; {night}"));
+    let output = run(&site, &format!("rm app/old* app/new; {night}"));
+    assert!(!output.contains("--full"), "{output}");
 }
 
 #[test]
@@ -295,4 +348,13 @@ fn the_receipts_of_an_earlier_release_keep_their_chain() {
     );
     run(&site, &format!("{earlier}; {earlier}; night -- {command}; night -- {command}"));
     run(&site, "mkdir out; for archive in $(archives); do tar -C out -xf $archive; done; diff -r app out/app");
+}
+
+#[test]
+fn a_truncated_newest_archive_fails_status_and_prune() {
+    let site = site();
+    run(&site, "for n in 1 2; do night --keep-within 1d -- tar -c app; done; veritar status -q b");
+    run(&site, "truncate -s 512 $(archives | tail -1)");
+    assert_eq!((site.run("veritar status -q b").0, site.run("veritar prune b --keep-last 1").0), (1, 1));
+    run(&site, "night -- tar -c app; veritar status -q b");
 }

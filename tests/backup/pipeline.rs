@@ -88,6 +88,7 @@ pub fn options(folder: &Path, name: &str, rules: &str) -> BackupOptions {
     BackupOptions {
         target: folder.into(),
         required_mount: None,
+        level: None,
         lock_timeout: Duration::ZERO,
         series: None,
         plan_entry: None,

@@ -301,6 +301,35 @@ fn logged_errors_become_warnings() {
 }
 
 #[test]
+fn only_a_new_logged_error_keeps_an_archive() {
+    let fixture = Fixture::new();
+    let (nightly, rare) = ("failed to reach a node", "failed to export a table");
+    let nights: [&[&str]; 5] = [&[nightly], &[nightly], &[nightly], &[rare, nightly], &[rare, nightly]];
+    let (mut archives, mut new_warnings) = (Vec::new(), Vec::new());
+    for (night, errors) in (0..).zip(nights) {
+        let log: Vec<_> =
+            errors.iter().map(|error| format!("echo 'time=0{night}:00 level=error {error}' >&2")).collect();
+        let script = format!("{}; cat '{}'", log.join("; "), good_archive().display());
+        let mut docker = mke_node();
+        docker.on(&run(&["mirantis/ucp:3.4.5", "backup", "--no-passphrase"]), &script);
+        let receipt = fixture.back_up_after(&mut Ucp::new(options(&docker)), night * 86_400).receipt;
+        new_warnings.push(receipt.new_warnings.iter().filter(|warning| warning.contains("logged")).count());
+        archives.push(receipt.archive);
+    }
+    assert_eq!(new_warnings, [1, 0, 0, 1, 0]);
+
+    let shell = support::shell::Shell::new("true");
+    let output = |command: &str| shell.run(&format!("veritar {command} '{}'", fixture.target.path().display())).1;
+    let audit = output("audit --parts ucp --verbose");
+    assert!(audit.contains("audit/may-be-incomplete") && audit.contains(rare), "{audit}");
+    assert!(output("status").contains(rare));
+
+    output("prune --keep-last 1");
+    let are_kept: Vec<bool> = archives.iter().map(|archive| fixture.names().contains(archive)).collect();
+    assert_eq!(are_kept, [false, false, true, false, true]);
+}
+
+#[test]
 fn preconditions_are_checked_before_anything_runs() {
     type Case = (&'static str, fn(&mut FakeProgram), &'static str);
     let cases: [Case; 6] = [

@@ -116,6 +116,7 @@ impl Setup {
             object_lock: None,
             redundancy: None,
             required_mount: None,
+            level: None,
             lock_timeout: Duration::ZERO,
             series: None,
             plan_entry: None,

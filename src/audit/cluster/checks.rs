@@ -24,8 +24,9 @@ use crate::options::AuditOptions;
 use crate::part::{Part, PartStatus};
 use crate::readiness::Readiness;
 use crate::readiness::{MAX_REPEATED, repeated};
-use crate::record::{DATED_BY_CONTENT, decay_warning, has_decayed, unchecked_writer_warning};
+use crate::record::{DATED_BY_CONTENT, decay_warning, has_decayed};
 use crate::required::check_required;
+use crate::run_warnings::run_warnings;
 
 /// Errors with these codes mean that parts which passed individually do not fit together.
 const MISMATCH_CODES: [&Code; 4] = [
@@ -82,7 +83,8 @@ pub(crate) fn check_cluster(
 
     let offered_parts = parts.iter().chain(&to_restore).chain(earlier.iter().flatten());
     let offered: BTreeSet<usize> = offered_parts.filter_map(|part| part.archive).collect();
-    let warnings = offered.into_iter().filter_map(|index| unchecked_writer_warning(records.get(index)?, records));
+    let warnings =
+        offered.into_iter().filter_map(|index| records.get(index)).flat_map(|part| run_warnings(part, records));
     findings.extend(warnings.map(override_severity));
     let verdict = Readiness::of(&findings, options.fail_on_warning);
 

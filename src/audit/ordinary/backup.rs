@@ -187,6 +187,7 @@ impl Backup {
         let condition = match is_unread {
             true => Condition::Unchecked(Problem::unchecked("veritar cannot read its format")),
             false if extent == Extent::Incremental && record.is_some_and(has_only_directories) => Condition::Intact,
+            false if record.is_some_and(is_empty_increment) => Condition::Intact,
             false => Condition::of(file, options.fail_on_warning),
         };
         let (index, bytes) = match file {
@@ -278,6 +279,14 @@ fn has_only_directories(record: &ArchiveRecord) -> bool {
     let is_harmless = |error: &Finding| error.code == code::TAR_NO_FILES.id || doubts_only_completeness(error);
     let has_only_tree = record.inventory.is_some_and(|members| members.directories > 0 && members.content_bytes == 0);
     has_only_tree && record.profile().is_some() && irregular_end(record).is_none() && errors.all(is_harmless)
+}
+
+/// Whether an archive fails only because it has no data, and its receipt says that it was published as an increment.
+fn is_empty_increment(record: &ArchiveRecord) -> bool {
+    let chain = record.receipt.as_ref().and_then(|receipt| receipt.chain.as_ref());
+    let mut errors = record.findings.iter().filter(|finding| finding.severity == Severity::Error).peekable();
+    let is_about_emptiness = |error: &Finding| [code::TAR_NO_MEMBERS.id, code::TAR_NO_FILES.id].contains(&&*error.code);
+    chain.is_some_and(|chain| chain.is_incremental) && errors.peek().is_some() && errors.all(is_about_emptiness)
 }
 
 /// Whether two members are the same file of the same run, such as a daily backup and its link in `weekly`.

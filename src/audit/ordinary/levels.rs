@@ -9,7 +9,7 @@ use std::collections::BTreeSet;
 use veritar_core::base_name_str;
 use veritar_core::code::{self, Severity};
 use veritar_history::document::ArchiveRecord;
-use veritar_history::{ChainLink, DatedSample, Facts, Level, PathSample, Profile, date_in};
+use veritar_history::{ChainLink, Facts, Level, Profile, date_in, looks_full};
 
 use super::grouping::{Group, Member};
 use crate::options::AuditOptions;
@@ -55,9 +55,7 @@ impl<'a> Content<'a> {
     }
 
     fn is_full(self, last_full: Option<Self>) -> bool {
-        let earlier = last_full.map(|full| (PathSample::from(full.profile), full.time));
-        let earlier = earlier.as_ref().map(|(sample, time)| DatedSample { sample, time: *time });
-        DatedSample { sample: &self.profile.into(), time: self.time }.is_full(earlier)
+        looks_full((self.profile, self.time), last_full.map(|full| (full.profile, full.time)))
     }
 
     /// Whether this has all files of `full`, or most of those that have not changed.

@@ -269,7 +269,7 @@ impl Product for CommandBackup {
         let postponed_warning = self.cleanup.finish_postponed(is_published, context);
 
         let mut warnings = context.take_warnings();
-        warnings.extend(postponed_warning);
+        warnings.extend(postponed_warning.map(Into::into));
         ProductReport { warnings, ..ProductReport::default() }
     }
 }
@@ -340,6 +340,7 @@ mod tests {
         BackupOptions {
             target: target.into(),
             required_mount: None,
+            level: None,
             lock_timeout: Duration::ZERO,
             name: None,
             series: None,

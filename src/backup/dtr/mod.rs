@@ -314,9 +314,7 @@ impl Product for Dtr {
         }
 
         match context.stream_backup(BACKUP_ACTION, &self.backup_command(inspected), out) {
-            Ok(run) => {
-                Ok(ProductReport { warnings: logged_errors(&run).into_iter().collect(), ..ProductReport::default() })
-            }
+            Ok(run) => Ok(ProductReport { warnings: logged_errors(&run), ..ProductReport::default() }),
             Err(BackupError::Command(error)) => {
                 // If the Docker client was killed, the container that it started may still be running.
                 let was_killed = error.run.is_some() && !matches!(error.cause, CommandFailure::Exit(_));

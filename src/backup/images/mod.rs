@@ -29,6 +29,7 @@ use std::path::{Path, PathBuf};
 
 use veritar_archive::{ChangedFile, FileChange, PackOptions, estimate_size, pack};
 use veritar_core::{escaped, escaped_path, escaped_short};
+use veritar_history::document::{RunCode, RunFinding};
 use veritar_io::process::Command;
 
 use crate::context::BackupContext;
@@ -247,18 +248,20 @@ impl Product for Images {
         let changed: Vec<&ChangedFile> = packed.changed.iter().filter(|file| !is_push(file)).collect();
         if !changed.is_empty() {
             let changed = changed.iter().map(|file| format!("{} {}", escaped_short(&file.path), file.change));
-            warnings.push(format!(
+            let message = format!(
                 "files of the registry changed during the backup ({}); images that were deleted at that time \
                  can be incomplete, so never delete images or run garbage collection during a backup",
                 join_first(changed)
-            ));
+            );
+            warnings.push(RunFinding::new(RunCode::MayBeIncomplete, "changed registry", message));
         }
         if !packed.skipped.is_empty() {
             let skipped = packed.skipped.iter().map(|file| format!("{}: {}", escaped_short(&file.path), file.reason));
-            warnings.push(format!(
-                "some files are not in the archive ({}); images do not normally need them, but check yours",
-                join_first(skipped)
-            ));
+            let files = join_first(skipped);
+            let message = format!(
+                "some files are not in the archive ({files}); images do not normally need them, but check yours"
+            );
+            warnings.push(RunFinding::new(RunCode::FileSkipped, files, message));
         }
         Ok(ProductReport { facts: vec![("members", packed.members.to_string())], warnings, ..ProductReport::default() })
     }

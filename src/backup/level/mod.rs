@@ -1,25 +1,26 @@
 //! Decides whether a backup is full or incremental, and which archive it builds on.
 //!
-//! A job may be incremental if its command says so, if tar has left its signs in the archive or in an inner one, or if
-//! an archive has only new files. An archive of such a job is only full with evidence. Its directory listings are not
-//! enough, because tar leaves out an unchanged file that it was given by name without listing it. The best evidence is
-//! tar's *snapshot file*: tar makes a full backup if that file is missing, and otherwise builds on the run that wrote
-//! it. With `--newer`, only the files themselves are evidence.
+//! A backup is full unless the user, `--newer` or tar's *snapshot file* say otherwise. If its files suggest an
+//! increment all the same, that is a *doubt*, which stops all deletions until the user settles it.
+//!
+//! tar makes a full backup if its snapshot file is missing, and otherwise builds on the run that wrote that file. The
+//! directory listings in the archive are weaker evidence, because tar leaves out an unchanged file that it was given by
+//! name without listing it. With `--newer`, an archive is full only if it has all of its chain's files that exist.
 
 mod command_line;
-mod content;
+mod comparison;
 mod source_tree;
 
 pub(crate) use command_line::CommandLine;
 pub use command_line::IncrementalMode;
-pub use source_tree::{MissingFiles, SourceTree};
+pub use source_tree::{MissingFiles, Source, SourceTree};
 
 use jiff::{SignedDuration, Timestamp};
 use veritar_core::code;
 use veritar_history::document::{ChainPosition, Receipt};
-use veritar_history::{ChainLink, DatedSample, Facts, InnerSnapshotArchive, PathSample, SnapshotArchive};
+use veritar_history::{ArchivedFiles, ChainLink, Facts, InnerSnapshotArchive, Level, MemberHashes, SnapshotArchive};
 
-use content::Content;
+use comparison::{compare_with_chain, possible_position};
 
 /// A script normally touches the file for `tar --newer` this soon after its backup.
 const PROMPT_TOUCH: SignedDuration = SignedDuration::from_secs(2);
@@ -39,22 +40,22 @@ pub struct SnapshotChange {
 /// The evidence from one run that decides whether its archive is full or incremental.
 #[derive(Clone, Copy)]
 pub struct LevelEvidence<'a> {
+    /// The level that the user has stated.
+    pub stated: Option<Level>,
     /// The incremental mode in the options of the command, if it has one.
     pub mode: Option<&'a IncrementalMode>,
     /// The snapshot file before and after the run, if tar has written it on this machine.
     pub snapshot: Option<&'a SnapshotChange>,
     /// The time of the file that `tar --newer` was given, and the time at which the run began.
     pub period: Option<(Timestamp, Timestamp)>,
-    /// The date that tar has certainly got with `--newer`, if it is known.
-    pub cutoff: Option<Timestamp>,
-    /// Says why the first archive lacks files of the second one.
-    pub missing_files: &'a dyn Fn(&PathSample, &PathSample) -> MissingFiles,
+    /// Whether the command has no branch without `--newer`.
+    pub always_uses_newer: bool,
+    /// The files that the command has read.
+    pub source: &'a dyn Source,
     /// The facts about the archive.
     pub facts: &'a Facts,
-    /// The files of the archive, if the command has written it as a tar.
-    pub files: Option<DatedSample<'a>>,
-    /// The size of its content.
-    pub content_bytes: u64,
+    /// The files of the tars that the command has written.
+    pub files: Option<&'a ArchivedFiles>,
     /// Whether the command has written the archive itself, and it has directories. With a snapshot file, tar would have
     /// listed their files.
     pub has_own_directories: bool,
@@ -71,15 +72,19 @@ pub struct EarlierBackups<'a> {
     pub of_series: &'a [Receipt],
     /// Reads the complete receipt of an archive.
     pub load: &'a dyn Fn(&str) -> Option<Receipt>,
+    /// Reads the members of an archive whose receipt does not list them.
+    pub read_members: &'a dyn Fn(&Receipt) -> Option<MemberHashes>,
+    /// Whether all receipts could be read.
+    pub are_all_known: bool,
 }
 
 /// The consequences of the level of a backup.
 #[derive(Debug, Default)]
-pub struct Level {
+pub struct LevelResult {
     /// Whether the archive may lack files that it does not list. Its census then proves no loss.
     pub may_omit_unlisted_files: bool,
-    /// Whether it counts as an increment, but may well be a full backup. Only the user can decide that.
-    pub is_in_doubt: bool,
+    /// Whether it counts as an increment only because its files could not be compared with the source.
+    pub is_unproved: bool,
 }
 
 /// Whether the run after `previous` may change tar's snapshot file.
@@ -88,73 +93,136 @@ pub(crate) fn may_be_incremental(mode: Option<&IncrementalMode>, previous: &Rece
 }
 
 /// Records the level of a backup in its `receipt`, if its job may be incremental.
-pub fn record_level<'a>(receipt: &mut Receipt, evidence: &LevelEvidence<'a>, earlier: &EarlierBackups<'a>) -> Level {
+pub fn record_level(receipt: &mut Receipt, evidence: &LevelEvidence<'_>, earlier: &EarlierBackups<'_>) -> LevelResult {
     let previous = earlier.of_job.last().copied();
     let inner = inner_archives(evidence, previous);
     let tars: Vec<SnapshotArchive> =
         evidence.facts.snapshot_archive.into_iter().chain(inner.iter().map(|archive| archive.content)).collect();
-    if let Some(files) = evidence.files {
-        let paths = receipt.paths.insert(Box::new(files.sample.clone()));
-        paths.previous_backup = previous.map(|previous| previous.created.as_second());
-    }
-    let content = Content::of(evidence, earlier);
-    if evidence.mode.is_none() && tars.is_empty() {
-        // A narrower scope explains the missing files.
-        if previous.is_some_and(|previous| receipt.covers(previous)) {
-            receipt.possible_chain = content.and_then(|content| content.possible_position());
-        }
-        return Level { may_omit_unlisted_files: false, is_in_doubt: receipt.looks_incremental() };
-    }
-    let content = content.filter(|content| !content.has_new_inner_archive());
-    let has_all_files = content.as_ref().is_some_and(Content::is_full);
     let uses_newer = matches!(evidence.mode, Some(IncrementalMode::Newer(_)));
+    let is_stated_increment = evidence.stated == Some(Level::Incremental);
+    if let Some(files) = evidence.files {
+        let paths = receipt.paths.insert(Box::new(files.sample().clone()));
+        paths.previous_backup = previous.map(|previous| previous.created.as_second());
+        if uses_newer || is_stated_increment || (!tars.is_empty() && evidence.snapshot.is_none()) {
+            paths.members = files.members_to_store();
+        }
+    }
+    if evidence.mode.is_none() && tars.is_empty() && !is_stated_increment {
+        record_doubt(receipt, evidence, earlier);
+        return LevelResult::default();
+    }
 
     let predecessor = Predecessor::find(evidence, earlier);
-    let unlisted_files = tars.iter().map(|tar| tar.unlisted_files).fold(0, u64::saturating_add);
-    let has_new_snapshot = evidence.mode == Some(&IncrementalMode::LevelZero)
-        || evidence.snapshot.is_some_and(|snapshot| snapshot.before.is_none());
-    let oldest_file = tars.iter().map(|tar| tar.oldest_file).max().flatten().unwrap_or(i64::MAX);
-    let previous_time = previous.map(|previous| previous.created.as_second());
-    let has_all_unlisted_files = match evidence.mode {
-        Some(IncrementalMode::Newer(_)) => has_all_files,
-        _ if has_new_snapshot => true,
-        _ if tars.is_empty() => evidence.has_own_directories,
-        _ if unlisted_files == 0 && predecessor.unlisted_files == 0 => true,
-        _ if evidence.snapshot.is_some() => false,
-        // An increment can also have as many files, if they are new. But it has none that is unchanged.
-        _ => unlisted_files >= predecessor.unlisted_files && previous_time.is_none_or(|time| oldest_file < time),
-    };
-    let inner_increment = inner.iter().find(|archive| archive.lacks_full_backup).map(|archive| archive.modified);
-    let lists_unchanged_files = evidence.facts.link != ChainLink::Full || inner_increment.is_some();
-
-    // A full backup lists the excluded files as unchanged. A script may put a snapshot file in place after veritar has
-    // looked, so the files must agree.
-    let only_excludes_files = if has_new_snapshot {
-        has_all_files || previous_time.is_none_or(|time| oldest_file <= time)
+    let signs = SnapshotSigns::of(&tars, &inner, evidence, earlier);
+    let comparison = (uses_newer && !is_stated_increment).then(|| compare_with_chain(evidence, earlier));
+    let has_all_unlisted_files = if uses_newer || (is_stated_increment && tars.is_empty()) {
+        comparison == Some(MissingFiles::Deleted)
     } else {
-        has_all_files && evidence.snapshot.is_none() && content.as_ref().is_some_and(Content::has_exclusions)
+        signs.has_all_unlisted_files(&predecessor)
     };
-    let is_full = has_all_unlisted_files && (only_excludes_files || !lists_unchanged_files);
-    let doubtful = content.filter(|content| !is_full && evidence.snapshot.is_none() && content.has_mostly_old_files());
-    let earlier_base = if uses_newer { doubtful.as_ref().and_then(Content::base_of_repeated) } else { None };
+    let is_full = !is_stated_increment && has_all_unlisted_files && signs.has_all_listed_files();
 
     let snapshot = evidence.snapshot.map(|snapshot| snapshot.after.clone());
-    let position = if is_full {
-        ChainPosition { snapshot, unlisted_files, ..ChainPosition::default() }
+    let position = ChainPosition { snapshot, unlisted_files: signs.unlisted_files, ..ChainPosition::default() };
+    receipt.chain = Some(if is_full {
+        position
     } else {
         ChainPosition {
             is_incremental: true,
-            skips_predecessor: earlier_base.is_some(),
-            is_confirmed: predecessor.is_confirmed || earlier_base.is_some(),
-            builds_on: earlier_base.unwrap_or(predecessor.archives),
+            is_confirmed: predecessor.is_confirmed,
+            builds_on: predecessor.archives,
             gap_after: predecessor.gap_after,
-            snapshot,
-            unlisted_files: unlisted_files.max(predecessor.unlisted_files),
-            inner_increment: inner_increment.or(inner.first().map(|archive| archive.modified)),
+            unlisted_files: signs.unlisted_files.max(predecessor.unlisted_files),
+            inner_increment: signs.inner_increment.or(inner.first().map(|archive| archive.modified)),
+            ..position
         }
-    };
-    receipt.chain = Some(position);
-    Level { may_omit_unlisted_files: !has_all_unlisted_files, is_in_doubt: doubtful.is_some() }
+    });
+    // A job whose full backups have a command of their own needs no comparison.
+    let has_plain_full_backup = earlier.last_full().is_some_and(|full| full.chain.is_none());
+    let is_unproved = comparison == Some(MissingFiles::Unexplained) && !has_plain_full_backup;
+    LevelResult { may_omit_unlisted_files: !has_all_unlisted_files, is_unproved }
+}
+
+/// Records whether the files of a backup cast doubt on its being full. With `--level full`, one confirmation lasts.
+fn record_doubt(receipt: &mut Receipt, evidence: &LevelEvidence<'_>, earlier: &EarlierBackups<'_>) {
+    let was_confirmed = earlier.of_job.iter().any(|earlier| earlier.facts.contains_key(Receipt::CONFIRMED_FACT));
+    if evidence.stated == Some(Level::Full) && was_confirmed {
+        receipt.add_fact(Receipt::CONFIRMED_FACT, "full".to_owned());
+    } else {
+        receipt.possible_chain = possible_position(receipt, evidence, earlier);
+    }
+}
+
+impl EarlierBackups<'_> {
+    fn last_full(&self) -> Option<&Receipt> {
+        self.of_job.iter().copied().rfind(|receipt| !receipt.may_be_incremental())
+    }
+}
+
+/// What tar's snapshot file and its traces in the archive say.
+struct SnapshotSigns<'a> {
+    evidence: &'a LevelEvidence<'a>,
+    earlier: &'a EarlierBackups<'a>,
+    has_traces: bool,
+    has_new_snapshot: bool,
+    /// The number of files that tar was given by name.
+    unlisted_files: u64,
+    oldest_file: i64,
+    previous_time: Option<i64>,
+    /// The modification time of an inner archive that is an increment.
+    inner_increment: Option<i64>,
+}
+
+impl<'a> SnapshotSigns<'a> {
+    fn of(
+        tars: &[SnapshotArchive],
+        inner: &[InnerSnapshotArchive],
+        evidence: &'a LevelEvidence<'a>,
+        earlier: &'a EarlierBackups<'a>,
+    ) -> Self {
+        Self {
+            evidence,
+            earlier,
+            has_traces: !tars.is_empty(),
+            has_new_snapshot: evidence.mode == Some(&IncrementalMode::LevelZero)
+                || evidence.snapshot.is_some_and(|snapshot| snapshot.before.is_none()),
+            unlisted_files: tars.iter().map(|tar| tar.unlisted_files).fold(0, u64::saturating_add),
+            oldest_file: tars.iter().map(|tar| tar.oldest_file).max().flatten().unwrap_or(i64::MAX),
+            previous_time: earlier.of_job.last().map(|previous| previous.created.as_second()),
+            inner_increment: inner.iter().find(|archive| archive.lacks_full_backup).map(|archive| archive.modified),
+        }
+    }
+
+    fn has_all_unlisted_files(&self, predecessor: &Predecessor) -> bool {
+        if self.has_new_snapshot {
+            return true;
+        }
+        if !self.has_traces {
+            return self.evidence.has_own_directories;
+        }
+        if self.unlisted_files == 0 && predecessor.unlisted_files == 0 {
+            return true;
+        }
+        // An increment can also have as many files, if they are new. But it has none that is unchanged.
+        self.evidence.snapshot.is_none()
+            && self.unlisted_files >= predecessor.unlisted_files
+            && self.previous_time.is_none_or(|time| self.oldest_file < time)
+    }
+
+    /// Whether the archive has the files of its listings, apart from excluded ones, which tar lists as unchanged.
+    fn has_all_listed_files(&self) -> bool {
+        if self.evidence.facts.link == ChainLink::Full && self.inner_increment.is_none() {
+            return true;
+        }
+        // A script may put a snapshot file in place after veritar has looked, so the files must agree.
+        if self.has_new_snapshot && self.previous_time.is_none_or(|time| self.oldest_file <= time) {
+            return true;
+        }
+        let has_exclusions =
+            self.earlier.last_full().is_some_and(|full| full.archive_facts().link == ChainLink::Incremental);
+        let may_be_full = self.has_new_snapshot || (self.evidence.snapshot.is_none() && has_exclusions);
+        may_be_full && compare_with_chain(self.evidence, self.earlier) == MissingFiles::Deleted
+    }
 }
 
 /// Returns the inner archives that the job has written for this backup. An old increment that merely lies among the

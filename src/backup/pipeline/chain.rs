@@ -1,22 +1,27 @@
 //! Collects the evidence for the [level](crate::level) of a backup while it runs, and warns about its chain.
 
 use jiff::{SignedDuration, Timestamp};
-use veritar_core::{Container, counted_as, shell_quoted};
-use veritar_history::DatedSample;
-use veritar_history::document::{ChainPosition, Receipt};
-use veritar_verify::Verification;
+use veritar_core::code::{self, Severity};
+use veritar_core::{Container, Finding, counted_as, escaped_short, shell_quoted};
+use veritar_history::document::{ChainPosition, Receipt, RunCode, RunFinding};
+use veritar_history::{ArchivedFiles, Level, MemberHashes};
+use veritar_verify::{Verdict, Verification};
 
+use super::BackupOptions;
 use super::snapshot::SnapshotFile;
 use crate::level::{EarlierBackups, IncrementalMode, LevelEvidence, SourceTree, may_be_incremental, record_level};
 use crate::product::Inspection;
-use crate::publish::{Expired, PublishError, TargetDirectory};
+use crate::publish::{Expired, PublishError, Retention, TargetDirectory};
 use crate::series::JoinedSeries;
 
 /// A chain that is older than this has missed even a monthly full backup.
 const MAX_USUAL_CHAIN: SignedDuration = SignedDuration::from_hours(35 * 24);
 
 /// The advice for a job that needs a new chain.
-const START_CHAIN: &str = "delete tar's snapshot file, or run the backup once without --newer";
+const START_CHAIN: &str = "delete tar's snapshot file, or run the backup once without --newer or --level incremental";
+
+/// The advice for a script that makes both kinds of backups.
+const STATE_LEVEL: &str = "use two calls with one --name, one with `--level full` and one with `--level incremental`";
 
 /// The state of an incremental job before its command runs.
 pub(super) struct ChainWatch {
@@ -24,8 +29,9 @@ pub(super) struct ChainWatch {
     snapshot: Option<SnapshotFile>,
     /// The time of the file that `tar --newer` is given.
     newer_than: Option<Timestamp>,
-    /// See [`LevelEvidence::cutoff`].
-    cutoff: Option<Timestamp>,
+    always_uses_newer: bool,
+    stated: Option<Level>,
+    has_retention: bool,
     source: SourceTree,
     /// The archive whose marker this run removes if it succeeds.
     marked_archive: Option<String>,
@@ -46,6 +52,7 @@ impl ChainWatch {
         inspection: &Inspection,
         series: &JoinedSeries,
         directory: &TargetDirectory,
+        options: &BackupOptions,
     ) -> Result<Self, PublishError> {
         let mode = inspection.incremental_mode.clone();
         let snapshot = match &mode {
@@ -58,12 +65,21 @@ impl ChainWatch {
             }
             _ => None,
         };
-        let cutoff = inspection.newer_than.as_ref().and_then(|date| newer_than.or_else(|| start_of_day(date)));
-        let source = inspection.source.clone();
-        let mut watch =
-            Self { mode, snapshot, newer_than, cutoff, source, marked_archive: None, follows_failed_run: false };
+        let mut watch = Self {
+            mode,
+            snapshot,
+            newer_than,
+            always_uses_newer: inspection.newer_than.is_some(),
+            stated: options.level,
+            has_retention: options.retention != Retention::default(),
+            source: inspection.source.clone(),
+            marked_archive: None,
+            follows_failed_run: false,
+        };
         let previous = series.peers(receipt).pop();
-        if let Some(previous) = previous.filter(|previous| may_be_incremental(watch.mode.as_ref(), previous)) {
+        if let Some(previous) =
+            previous.filter(|previous| options.level.is_some() || may_be_incremental(watch.mode.as_ref(), previous))
+        {
             watch.follows_failed_run = directory.mark_run_after(&previous.archive)?;
             // If another job has failed, its own next run must still learn of that.
             let is_own_marker = !watch.follows_failed_run || !receipt.follows(previous);
@@ -80,46 +96,70 @@ impl ChainWatch {
         is_packed: bool,
         series: &JoinedSeries,
         directory: &TargetDirectory,
+        read_again: &dyn Fn(&Receipt) -> Option<Verification>,
     ) -> CensusUse {
         // The other products have their own formats, and no increments.
         if receipt.scope.is_none() {
             return CensusUse::Compare;
         }
         let snapshot = self.snapshot.as_ref().and_then(SnapshotFile::after_run);
-        let is_own_tar = !is_packed && verified.packaging().container == Some(Container::Tar);
-        let sample = if is_own_tar { verified.facts.paths.as_deref() } else { None };
         let evidence = LevelEvidence {
-            files: sample.map(|sample| DatedSample { sample, time: receipt.created.as_second() }),
-            content_bytes: verified.totals.map_or(0, |totals| totals.payload_bytes),
+            stated: self.stated,
+            files: written_files(verified, is_packed),
             mode: self.mode.as_ref(),
             snapshot: snapshot.as_ref(),
             period: self.newer_than.map(|start| (start, receipt.created)),
-            cutoff: self.cutoff,
-            missing_files: &|newest, earlier| self.source.missing_files(newest, earlier),
+            always_uses_newer: self.always_uses_newer,
+            source: &self.source,
             facts: &verified.facts,
             has_own_directories: !is_packed && verified.inventory.directories > 0,
             follows_failed_run: self.follows_failed_run,
         };
-        let load = |archive: &str| directory.full_receipt(archive);
-        let earlier = EarlierBackups { of_job: &series.peers(receipt), of_series: &series.receipts, load: &load };
+        let earlier = EarlierBackups {
+            of_job: &series.peers(receipt),
+            of_series: &series.receipts,
+            load: &|archive| directory.full_receipt(archive),
+            read_members: &|receipt| members_of(&read_again(receipt)?, is_packed),
+            are_all_known: directory.read_error().is_none(),
+        };
         let level = record_level(receipt, &evidence, &earlier);
 
         if let Some(gap) = receipt.chain.as_ref().and_then(ChainPosition::describe_gap) {
-            receipt.add_warning(format!("{gap}; make a full backup: {START_CHAIN}"));
+            receipt.add_warning(RunFinding::retention(format!("{gap}; make a full backup: {START_CHAIN}")));
         }
-        if receipt.looks_incremental() {
-            receipt.add_warning(format!(
-                "this archive lacks the old files of the last full backup, so it does not replace that one; check \
-                 that the source is mounted; if the job makes increments, put tar's --newer into the command; {}",
-                confirmation(receipt, directory)
-            ));
-        } else if level.is_in_doubt {
-            receipt.add_warning(format!(
-                "this archive has mostly old files, but counts as an increment because it may lack others; {}",
-                confirmation(receipt, directory)
-            ));
+        let confirmation = confirmation(receipt, directory);
+        if let Some(doubted) = receipt.doubted_archive()
+            && (self.has_retention || receipt.looks_incremental())
+        {
+            let doubted = escaped_short(doubted.as_bytes());
+            let message = format!(
+                "nothing is deleted, because {doubted} lacks old files of the last full backup; check that the source \
+                 is mounted; if the job makes increments, {STATE_LEVEL}; {confirmation}"
+            );
+            // The disk is filling up, so each run warns anew.
+            let subject = if self.has_retention { receipt.archive.clone() } else { doubted };
+            receipt.add_warning(RunFinding::new(RunCode::Retention, subject, message));
+        } else if level.is_unproved {
+            let message = format!(
+                "this archive counts as an increment, because the command has --newer, and the files of its chain \
+                 could not be compared with the source; to state the level, {STATE_LEVEL}, and give --newer only to \
+                 the second; {confirmation}"
+            );
+            receipt.add_warning(RunFinding::new(RunCode::Retention, "--newer", message));
+        } else if self.stated == Some(Level::Full) && receipt.is_incremental() {
+            receipt.add_warning(RunFinding::retention("despite --level full, tar has written an increment".to_owned()));
         }
         if level.may_omit_unlisted_files { CensusUse::Ignore } else { CensusUse::Compare }
+    }
+
+    /// Lets a stated increment pass without members, because that is how tar records a day without changes.
+    pub(super) fn accept_empty_increment(&self, outcome: &mut Verification) {
+        let is_about_emptiness = |finding: &Finding| *finding.code == code::TAR_NO_MEMBERS;
+        let mut problems = outcome.findings.iter().filter(|finding| finding.severity > Severity::Info).peekable();
+        if self.stated == Some(Level::Incremental) && problems.peek().is_some() && problems.all(is_about_emptiness) {
+            outcome.findings.retain(|finding| !is_about_emptiness(finding));
+            outcome.verdict = Verdict::Pass;
+        }
     }
 
     /// Records that the run has published its archive.
@@ -154,20 +194,37 @@ pub(super) fn report_waiting_archives(
     }
 
     if last_full.is_none_or(|full| receipt.created.duration_since(full.created) > MAX_USUAL_CHAIN) {
-        receipt.add_warning(format!(
+        receipt.add_warning(RunFinding::retention(format!(
             "no archive is deleted, because the series has no recent full backup; {START_CHAIN}; if you know that an \
              archive is full, run `veritar series {} --full ARCHIVE`",
             shell_quoted(&directory.path().to_string_lossy())
-        ));
+        )));
     }
 }
 
 /// Says how the user can state that the archive of `receipt` is a full backup.
 fn confirmation(receipt: &Receipt, directory: &TargetDirectory) -> String {
     let [directory, archive] = [&*directory.path().to_string_lossy(), &receipt.archive].map(shell_quoted);
-    format!("if it is a full backup, run `veritar series {directory} --full {archive}`")
+    format!("if this archive is a full backup, run `veritar series {directory} --full {archive}`")
 }
 
-fn start_of_day(date: &str) -> Option<Timestamp> {
-    jiff::tz::Offset::UTC.to_timestamp(date.parse::<jiff::civil::Date>().ok()?.into()).ok()
+/// Returns the files of the tars that the command has written. If veritar has packed the archive, those are members.
+fn written_files(verified: &Verification, is_packed: bool) -> Option<&ArchivedFiles> {
+    match verified.packaging().container? {
+        Container::Tar if is_packed => verified.facts.inner_paths.as_deref(),
+        Container::Tar => verified.facts.paths.as_deref(),
+        _ => None,
+    }
+}
+
+fn members_of(verified: &Verification, is_packed: bool) -> Option<MemberHashes> {
+    // Only an archive that was read to its end has a census.
+    verified.facts.census.as_ref()?;
+    written_files(verified, is_packed)?.members().cloned()
+}
+
+/// Returns the time from which a file may have been written by the run of `receipt`. The clock of the file system lags
+/// a little.
+pub(super) fn start_on_disk(receipt: &Receipt) -> i64 {
+    receipt.created.as_second() - 1
 }

@@ -5,6 +5,7 @@
 
 use std::path::PathBuf;
 use std::sync::Arc;
+use veritar_history::document::RunFinding;
 
 use super::succession::{assume_passed, choices_for, identify_secrets, join_series};
 use super::{BackupOptions, OnFailure, inspect, new_receipt};
@@ -64,7 +65,7 @@ pub fn preview(
         OnFailure::Keep | OnFailure::Discard => Expired::default(),
     };
     for warning in expired.all_warnings().into_iter().chain(expired_failed.all_warnings()) {
-        receipt.add_warning(warning);
+        receipt.add_warning(RunFinding::retention(warning));
     }
 
     Ok(Preview {

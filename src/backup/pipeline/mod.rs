@@ -33,7 +33,7 @@ use std::time::{Duration, Instant};
 
 use tracing::debug;
 use veritar_core::{SecretProvider, code, escaped_path};
-use veritar_history::document::{Receipt, VerifiedBytes, named_series};
+use veritar_history::document::{Receipt, RunFinding, VerifiedBytes, named_series};
 use veritar_verify::{ParityLayout, Verdict, Verification};
 
 use crate::context::BackupContext;
@@ -292,6 +292,7 @@ fn run(
     let mut secrets = WatchedSecrets { provider: secrets, used: Vec::new() };
     let mut streamed = stream(&stream_options, writer, &mut secrets, |out| product.write_archive(context, out));
     if let (Ok(_), Ok(outcome)) = (&streamed.archive, &mut streamed.outcome) {
+        chain.accept_empty_increment(outcome);
         outcome.verdict = own_rules::verdict_for_publishing(outcome, &verify);
         own_rules::warn_about_unused_rules(outcome, &verify, &mut result.receipt);
     }
@@ -321,7 +322,8 @@ fn run(
         if let Some(outcome) = &result.outcome {
             let receipt = &mut result.receipt;
             succession::join_job_of_dump(receipt, outcome, series, options);
-            let census_use = chain.record_level(receipt, outcome, is_packed, series, directory);
+            let read_again = &|earlier: &Receipt| succession::read_again(earlier, &[], options, context);
+            let census_use = chain.record_level(receipt, outcome, is_packed, series, directory, read_again);
             if let Some(totals) = outcome.totals {
                 receipt.set_content_bytes(totals.payload_bytes);
             }
@@ -331,13 +333,18 @@ fn run(
             if let Some((previous, census)) = succession::latest_good(series, receipt).zip(census) {
                 succession::add_named_paths(&mut baseline, previous, census, named_paths, options, context);
             }
-            receipt.compare(baseline, census, is_secret, &choices_for(receipt, options));
+            // An incomplete baseline would end the protection of last copies. Without one, the next run continues from
+            // the earlier receipts, and reads this archive.
+            match directory.read_error() {
+                Some(error) => receipt.add_fact(Receipt::NOT_COMPARED_FACT, error),
+                None => receipt.compare(baseline, census, is_secret, &choices_for(receipt, options)),
+            }
         }
         // The receipt is written before anything is deleted, so the warnings about the deletions must be predicted.
         let predicted = pruner.predict_after(&assume_passed(&result.receipt, series));
         report_waiting_archives(&mut result.receipt, &predicted, series, directory);
         for warning in predicted.all_warnings() {
-            result.receipt.add_warning(warning);
+            result.receipt.add_warning(RunFinding::retention(warning));
         }
         // The links of a chain are only counted, because each receipt would otherwise repeat all of them.
         result.receipt.kept_beyond_policy = predicted.beyond_policy;
@@ -440,7 +447,7 @@ fn delete_expired(inspected: &mut InspectedBackup, options: &BackupOptions, resu
         result.expired_failed = directory.delete_expired_failed(max_count, &series.id, result.failed_file.as_deref());
     }
     for warning in result.expired.all_warnings().into_iter().chain(result.expired_failed.all_warnings()) {
-        result.receipt.add_warning(warning);
+        result.receipt.add_warning(RunFinding::retention(warning));
     }
 }
 

@@ -21,6 +21,8 @@ const MAX_SAME_SECOND: i64 = 60;
 
 /// Options that are the same for all products.
 pub struct BackupOptions {
+    /// The level of the backup, if the user has stated it.
+    pub level: Option<veritar_history::Level>,
     /// The directory or object store that receives the archive.
     pub target: Target,
     /// A mount point that must be mounted and must contain the target directory.

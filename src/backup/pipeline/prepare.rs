@@ -3,10 +3,11 @@
 //! The functions here record the name and the encoding of the archive in the receipt.
 
 use veritar_core::escaped_short;
+use veritar_history::Level;
 use veritar_history::document::{Receipt, VerifiedBytes};
 use veritar_verify::{BackupSurvey, HashAlgorithms, VerifyOptions};
 
-use super::chain::ChainWatch;
+use super::chain::{ChainWatch, start_on_disk};
 use super::succession::{assume_passed, identify_secrets, latest_good};
 use super::{BackupOptions, BackupResult, InspectedBackup};
 use crate::context::BackupContext;
@@ -84,16 +85,20 @@ pub(super) fn prepare(
     receipt.sealed = Some(encoding_info(&encoding, inspection.format));
     receipt.set_verified(verified);
 
-    let mut survey = BackupSurvey::default();
+    // Files that veritar packs without running a command cannot be an increment.
+    let may_get_tar = inspection.source.is_known() || inspection.facts.iter().any(|(name, _)| *name == "path");
+    let mut survey =
+        BackupSurvey { paths_since: may_get_tar.then(|| start_on_disk(receipt)), ..BackupSurvey::default() };
     if verify.previous_bytes.is_none()
         && let Some(previous) = latest_comparable(receipt, series, pruner)
     {
         verify.previous_bytes = receipt.comparable_bytes(previous);
         survey.previous_size = previous.size();
-        survey.may_be_incremental = may_be_incremental(inspection.incremental_mode.as_ref(), previous);
+        survey.may_be_incremental = options.level == Some(Level::Incremental)
+            || may_be_incremental(inspection.incremental_mode.as_ref(), previous);
         receipt.add_fact("previous", escaped_short(previous.archive.as_bytes()));
     }
-    let chain = ChainWatch::begin(receipt, inspection, series, directory)?;
+    let chain = ChainWatch::begin(receipt, inspection, series, directory, options)?;
     Ok(PreparedBackup { archive, writer, writer_hashes, encoding, verified, verify, survey, chain })
 }
 

@@ -3,11 +3,12 @@
 //! The *secrets* of a backup are the passphrases and keys that are needed to restore it.
 
 use veritar_core::{KnownSecrets, Secret, escaped_path, escaped_short};
-use veritar_history::document::{ChainPosition, DatabaseIdentity, Overall, Receipt, last_without_baseline};
-use veritar_history::{Baseline, Census, ItemChoices};
-use veritar_verify::{Verification, verify_with_facts};
+use veritar_history::document::{ChainPosition, DatabaseIdentity, Overall, Receipt, RunFinding, last_without_baseline};
+use veritar_history::{Baseline, Census, ItemChoices, Level};
+use veritar_verify::{BackupSurvey, SurveyRequest, Verification, verify_with_facts};
 
 use super::BackupOptions;
+use super::chain::start_on_disk;
 use crate::context::BackupContext;
 use crate::error::BackupError;
 use crate::jobs::{join_job, presence_on_disk, warn_about_changing_paths};
@@ -27,15 +28,15 @@ pub(super) fn join_series(
     let directory = options.target.path();
     let history = pruner.history()?;
     if let Some(error) = history.unreadable.first() {
-        receipt.add_warning(format!(
+        receipt.add_warning(RunFinding::retention(format!(
             "some receipts are unreadable ({} in total), so the retention policy neither counts nor \
              deletes their archives; the first error is: {error}",
             history.unreadable.len()
-        ));
+        )));
     }
     if options.retention != Retention::default() {
         for warning in history.unmanaged_warnings(&directory) {
-            receipt.add_warning(warning);
+            receipt.add_warning(RunFinding::retention(warning));
         }
     }
 
@@ -43,12 +44,26 @@ pub(super) fn join_series(
     // may be continued by any machine, so its receipts name no machine.
     let machine = if inspection.is_shared { None } else { context.machine.clone() };
     let series = series::join_series(receipt, machine, &history, &directory);
+    if options.level == Some(Level::Incremental) {
+        take_scope_of_full_backup(receipt, &series);
+    }
     join_job(receipt, None, &series, &options.retention, &presence_on_disk, &directory);
     let starts_unnamed_series = inspection.is_named_after_paths && !inspection.is_shared && series.receipts.is_empty();
     if starts_unnamed_series && options.retention != Retention::default() {
         warn_about_changing_paths(receipt, &history, &directory);
     }
     Ok(series)
+}
+
+/// Puts a stated increment into the job of its full backup. Its own command may name no paths, or other ones each time.
+fn take_scope_of_full_backup(receipt: &mut Receipt, series: &JoinedSeries) {
+    let full_backups = series.receipts.iter().filter(|earlier| earlier.has_passed() && !earlier.may_be_incremental());
+    let mut scopes = full_backups.filter_map(|full| full.scope.as_ref());
+    let own = receipt.scope.as_ref();
+    let same = scopes.clone().rfind(|scope| own.is_some_and(|own| own.covers(scope) && scope.covers(own)));
+    if let Some(scope) = same.or_else(|| scopes.next_back()) {
+        receipt.scope = Some(scope.clone());
+    }
 }
 
 /// Puts a verified dump into the job of its database.
@@ -103,8 +118,13 @@ fn read_last_chain(baseline: &mut Baseline, receipts: &[&Receipt], options: &Bac
         unread.truncate(full + 1);
     }
     for earlier in unread.into_iter().rev().take_while(|_| context.check_stop().is_ok()) {
-        let Some(verified) = read_again(&earlier.archive, &[], options, context) else { continue };
+        let Some(verified) = read_again(earlier, &[], options, context) else { continue };
         let census = verified.facts.census.as_deref();
+        // The census of an increment without listings would make its unchanged files look lost.
+        if earlier.is_incremental() && verified.facts.listing.is_none() && census.is_some() {
+            baseline.read_archives.insert(earlier.archive.clone());
+            continue;
+        }
         earlier.add_to_baseline(baseline, census, !earlier.is_unencrypted(), &choices_for(earlier, options));
         if census.is_some() {
             baseline.read_archives.insert(earlier.archive.clone());
@@ -125,7 +145,7 @@ pub(super) fn add_named_paths(
     let is_from_earlier_release = previous.scope.is_none() && baseline.latest().archive == previous.archive;
     if is_from_earlier_release
         && baseline.lacks_named_items_of(census)
-        && let Some(earlier) = read_again(&previous.archive, named_paths, options, context)
+        && let Some(earlier) = read_again(previous, named_paths, options, context)
         && let Some(earlier_census) = &earlier.facts.census
     {
         baseline.add_named_items(earlier_census);
@@ -133,13 +153,16 @@ pub(super) fn add_named_paths(
 }
 
 /// Verifies an earlier archive with the passphrase of this backup.
-fn read_again(
-    name: &str,
+pub(super) fn read_again(
+    receipt: &Receipt,
     named_paths: &[Vec<u8>],
     options: &BackupOptions,
     context: &BackupContext,
 ) -> Option<Verification> {
+    let name = &receipt.archive;
+    let backup = Some(BackupSurvey { paths_since: Some(start_on_disk(receipt)), ..BackupSurvey::default() });
     let archive = options.target.archive(name)?.with_named_paths(named_paths.to_vec());
+    let archive = archive.surveyed(SurveyRequest { backup, ..SurveyRequest::default() });
     context.notify(&format!("reading {} to compare its contents", escaped_short(name.as_bytes())));
     let passphrases = options.encoding.encryption.iter().flat_map(|encryption| encryption.passphrases.clone());
     let mut secrets = KnownSecrets { passphrases: passphrases.collect(), ..KnownSecrets::default() };
@@ -165,7 +188,7 @@ pub(super) fn identify_secrets(
     receipt.secret = Some(comparison.secret);
 
     for warning in pruner.damage_warnings() {
-        receipt.add_warning(warning);
+        receipt.add_warning(RunFinding::retention(warning));
     }
     if let Some(archive) = comparison.changed_since {
         let archive = escaped_short(archive.as_bytes());
@@ -174,12 +197,12 @@ pub(super) fn identify_secrets(
             Some(_) => format!("the passphrase or key of this backup does not open {archive}"),
             None => format!("this backup is not encrypted, but {archive} is"),
         };
-        receipt.add_warning(format!(
+        receipt.add_warning(RunFinding::retention(format!(
             "{change}; if the change is intended, keep the old secret as long as you need the earlier archives, and run \
              `veritar series {} --accept {name}`; otherwise correct it now, because veritar keeps only the newest archive \
              with the old secret",
             escaped_path(&options.target.path())
-        ));
+        )));
     }
     Ok(())
 }
@@ -228,6 +251,7 @@ pub(super) fn assume_passed(receipt: &Receipt, series: &JoinedSeries) -> Receipt
     let Some(latest) = latest_good(series, receipt) else { return assumed };
     if !receipt.has_passed() {
         assumed.report.clone_from(&latest.report);
+        assumed.possible_chain.clone_from(&latest.possible_chain);
         assumed.chain = latest.may_be_incremental().then(|| ChainPosition {
             is_incremental: true,
             builds_on: vec![latest.archive.clone()],

@@ -143,6 +143,12 @@ pub(super) fn plan_at<'i>(
     let receipts: Vec<&Receipt> = counted.iter().map(|archive| &archive.receipt).collect();
     let by_policy = keep_by_job(&receipts, &conditions.jobs, &inventory.decisions, policy, selection);
 
+    let last_compared =
+        archives.iter().map(|archive| &archive.receipt).filter(|last| last.has_passed() && last.was_compared());
+    let last_by_job: BTreeMap<_, _> = last_compared.map(|last| (last.job.as_ref().map(|job| &job.id), last)).collect();
+    let doubted_jobs: Vec<&Receipt> =
+        last_by_job.into_values().filter(|last| last.doubted_archive().is_some()).collect();
+
     // The loop runs from the newest archive to the oldest, so that it already knows which newer archives are kept.
     let mut survivors: Vec<&StoredArchive> = Vec::new();
     let mut named_as_base: BTreeSet<&String> = BTreeSet::new();
@@ -153,6 +159,12 @@ pub(super) fn plan_at<'i>(
         }
         if archive.is_held {
             reasons.push(KeepReason::Held);
+        }
+        let is_in_doubt =
+            doubted_jobs.iter().any(|last| last.is_of_job(&archive.receipt) || last.follows(&archive.receipt));
+        let is_given_up = inventory.decisions.archives.is_expired(&archive.receipt.archive, archive.receipt.created);
+        if reasons.is_empty() && is_in_doubt && !is_given_up {
+            reasons.push(KeepReason::LevelInDoubt);
         }
         // An incremental archive needs its predecessor, which in turn needs its own unless it is a full backup.
         if reasons.is_empty() && survivors.last().is_some_and(|next| next.receipt.may_need_predecessor()) {

@@ -14,6 +14,7 @@ use rustix::io::Errno;
 use super::PublishError;
 use super::files::Files as _;
 use super::lock::{self, DirectoryLock};
+use super::receipt_cache::ReceiptCache;
 
 #[derive(Debug)]
 pub(super) struct Dir {
@@ -25,6 +26,7 @@ pub(super) struct Dir {
     pub(super) is_shared: bool,
     /// Whether changes are synced to the disk.
     pub(super) is_synced: bool,
+    pub(super) receipts: ReceiptCache,
 }
 
 impl Dir {
@@ -32,7 +34,8 @@ impl Dir {
         let flags = OFlags::RDONLY | OFlags::DIRECTORY | OFlags::CLOEXEC;
         let opened = rustix::fs::open(path, flags, Mode::empty());
         let file = opened.map_err(io::Error::from).map_err(PublishError::io("open directory", path.to_owned()))?;
-        Ok(Self { path: path.to_owned(), file: File::from(file), lock: None, is_shared: false, is_synced: true })
+        let (file, receipts) = (File::from(file), ReceiptCache::default());
+        Ok(Self { path: path.to_owned(), file, lock: None, is_shared: false, is_synced: true, receipts })
     }
 
     /// Opens the directory for a run that writes archives.

@@ -17,6 +17,7 @@ use veritar_verify::HashAlgorithms;
 use super::dir::{self, Dir};
 use super::files::{FileState, Files, WriteContent};
 use super::partial::{PartialFile, create_partial, partial_name};
+use super::receipt_cache::ReceiptCache;
 use super::writeback::Writeback;
 use super::writer::Output;
 use super::{
@@ -27,6 +28,10 @@ use super::{
 impl Files for Dir {
     fn path(&self) -> &Path {
         &self.path
+    }
+
+    fn receipts(&self) -> &ReceiptCache {
+        &self.receipts
     }
 
     fn names(&self) -> Result<Vec<String>, PublishError> {

@@ -34,7 +34,7 @@ impl DeletionPlan<'_> {
         let explain = |(receipt, reasons): &(&Receipt, Vec<KeepReason>)| {
             let kind = *reasons.first()?;
             let option = match kind {
-                KeepReason::NeededByIncremental | KeepReason::NoIntactSuccessor => None,
+                KeepReason::NeededByIncremental | KeepReason::NoIntactSuccessor | KeepReason::LevelInDoubt => None,
                 KeepReason::Held => Some("--release".to_owned()),
                 _ => Some("--expire".to_owned()),
             };
@@ -58,6 +58,9 @@ impl DeletionPlan<'_> {
         use KeepReason::{Daily, Last, Monthly, Newest, OtherJob, Weekly, Within, Yearly};
         let text = match reason {
             Newest | Last | Daily | Weekly | Monthly | Yearly | Within | OtherJob => return None,
+            KeepReason::LevelInDoubt => {
+                "its job may make increments; state that with --level, or confirm the newest archive with `veritar series --full`"
+            }
             KeepReason::Held => "it is on hold",
             KeepReason::NeededByIncremental => "a kept archive may build on it, and it goes with that one",
             KeepReason::NoIntactSuccessor => "no newer full backup is known to be intact",

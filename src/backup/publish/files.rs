@@ -34,6 +34,9 @@ pub trait Files: Debug + Send + Sync {
     /// Returns the path or URL of the directory.
     fn path(&self) -> &Path;
 
+    /// Returns the receipts that have been read through this value.
+    fn receipts(&self) -> &super::receipt_cache::ReceiptCache;
+
     /// Returns the path or URL of a file, for messages.
     fn path_of(&self, name: &str) -> PathBuf {
         self.path().join(name)

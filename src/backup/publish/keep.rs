@@ -74,6 +74,8 @@ pub enum KeepReason {
     Within,
     /// The archive has expired, but an incremental archive that is kept cannot be restored without it.
     NeededByIncremental,
+    /// The archive has expired, but its job may make increments, and the user has not said whether it does.
+    LevelInDoubt,
     /// The archive belongs to another job of the series, whose own options decide about it.
     OtherJob,
     /// The archive has expired, but all newer ones are dumps of another database.
@@ -114,6 +116,7 @@ impl KeepReason {
             Self::Yearly => "--keep-yearly",
             Self::Within => "--keep-within",
             Self::NeededByIncremental => "needed by an incremental backup",
+            Self::LevelInDoubt => "its job may make increments",
             Self::OtherJob => "made by another job",
             Self::FullyChecked => "last archive that passed the full rules",
             Self::OtherDatabase => "last dump of its database",

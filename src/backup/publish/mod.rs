@@ -38,6 +38,7 @@ mod recheck;
 mod holds;
 mod failed;
 mod unmanaged;
+mod receipt_cache;
 mod receipts;
 mod parity;
 mod path_record;
@@ -59,7 +60,7 @@ pub(crate) use partial::Leftover;
 pub use partial::is_partial_name;
 pub(crate) use path_record::{PathRecord, RecordedPath};
 pub use receipts::StoredReceipts;
-pub(crate) use receipts::survey;
+pub(crate) use receipts::{ArchiveState, survey};
 pub use retention::{Expired, Pruner};
 pub use writer::{ArchiveWriter, WrittenArchive};
 
@@ -231,7 +232,12 @@ impl TargetDirectory {
 
     /// Reads the complete receipt of an archive, including the details that [`StoredReceipts`] leaves out.
     pub(crate) fn full_receipt(&self, archive: &str) -> Option<Receipt> {
-        receipts::read(&*self.files, &names::receipt(archive), archive).ok()
+        self.files.receipts().complete(&*self.files, archive)
+    }
+
+    /// Returns the error that has kept this run from a receipt, if there was one.
+    pub(crate) fn read_error(&self) -> Option<String> {
+        self.files.receipts().error()
     }
 
     /// Returns whether the disk is known to have too little space for an archive of this size plus [`RESERVE_BYTES`].

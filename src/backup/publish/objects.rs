@@ -18,6 +18,7 @@ use veritar_io::{CHUNK_BYTES, ObjectInfo, ObjectLock, ObjectUrl, ReadAt, SourceR
 use veritar_verify::HashAlgorithms;
 
 use super::files::{FileState, Files, WriteContent};
+use super::receipt_cache::ReceiptCache;
 use super::writer::Output;
 use super::{
     ArchiveWriter, Leftover, PendingArchive, PublishError, PublishedArchive, ReadBack, Unpublished, WrittenArchive,
@@ -38,15 +39,13 @@ pub(super) struct ObjectDirectory {
     path: PathBuf,
     /// The name and size of each object, from the last listing.
     listed: Mutex<BTreeMap<String, u64>>,
-    /// A cache of the receipts that were read. They do not change, several steps need them, and each read costs a
-    /// request.
-    receipts: Mutex<BTreeMap<String, Vec<u8>>>,
+    receipts: ReceiptCache,
 }
 
 impl ObjectDirectory {
     pub(super) fn new(url: &ObjectUrl) -> Self {
         let url = url.folder();
-        Self { path: url.to_string().into(), url, listed: Mutex::default(), receipts: Mutex::default() }
+        Self { path: url.to_string().into(), url, listed: Mutex::default(), receipts: ReceiptCache::default() }
     }
 
     /// Opens the directory and lists it once, so that a store that cannot be used causes an error now.
@@ -104,6 +103,10 @@ impl Files for ObjectDirectory {
         &self.path
     }
 
+    fn receipts(&self) -> &ReceiptCache {
+        &self.receipts
+    }
+
     fn names(&self) -> Result<Vec<String>, PublishError> {
         self.list()?;
         Ok(lock(&self.listed).keys().cloned().collect())
@@ -114,14 +117,7 @@ impl Files for ObjectDirectory {
     }
 
     fn read(&self, name: &str, limit: u64) -> io::Result<Vec<u8>> {
-        if let Some(bytes) = lock(&self.receipts).get(name) {
-            return Ok(bytes.clone());
-        }
-        let bytes = self.url_of(name)?.read_up_to(limit)?;
-        if names::archive_of(name).is_some() {
-            lock(&self.receipts).insert(name.to_owned(), bytes.clone());
-        }
-        Ok(bytes)
+        self.url_of(name)?.read_up_to(limit)
     }
 
     fn read_at(&self, name: &str) -> io::Result<Box<dyn ReadAt>> {

@@ -82,15 +82,22 @@ impl StoredReceipts {
         };
 
         let mut history = Self { names, decisions, invalid_decisions, ..Self::default() };
-        for file in &history.names {
-            let Some(archive) = names::archive_of(file) else { continue };
-            match read_file(files, file) {
-                Ok(json) => {
-                    let receipt = json.and_then(|json| parse(archive, &json).ok());
-                    history.receipts.extend(receipt.map(Receipt::without_details));
-                }
-                Err(error) => history.unreadable.push(error),
+        let mut failures = Vec::new();
+        for archive in history.names.iter().filter_map(|file| names::archive_of(file)) {
+            match files.receipts().summary(files, archive) {
+                Ok(receipt) => history.receipts.extend(receipt),
+                Err(error) => failures.push((archive, error)),
             }
+        }
+        for (archive, error) in failures {
+            // The jobs of several users can share a directory, and must not stop each other's retention.
+            let is_of_other_user = error.kind() == io::ErrorKind::PermissionDenied
+                && !history.receipts.iter().any(|receipt| differ_only_in_time(&receipt.archive, archive));
+            let error = PublishError::io("read", files.path_of(&names::receipt(archive)))(error);
+            if !is_of_other_user {
+                files.receipts().add_error(&error);
+            }
+            history.unreadable.push(error);
         }
         for receipt in &mut history.receipts {
             history.decisions.archives.apply_to(receipt);
@@ -129,6 +136,16 @@ impl StoredReceipts {
     }
 }
 
+/// Whether two names such as `shop-web1-1798885541+0000.tar` begin alike, up to their times.
+fn differ_only_in_time(one: &str, other: &str) -> bool {
+    fn start(name: &str) -> Option<&[u8]> {
+        const TIME_DIGITS: usize = 10;
+        let position = name.as_bytes().windows(TIME_DIGITS).position(|text| text.iter().all(u8::is_ascii_digit))?;
+        name.as_bytes().get(..position)
+    }
+    start(one).is_some() && start(one) == start(other)
+}
+
 /// A receipt, or the report on a failed archive.
 #[derive(Debug)]
 pub(crate) struct FoundReceipt {
@@ -139,7 +156,7 @@ pub(crate) struct FoundReceipt {
     /// Whether the file is an empty report. A failed run leaves an empty file if it cannot write the content.
     pub is_empty_report: bool,
     /// Whether the archive of a receipt exists, and has the size that the receipt gives.
-    pub has_archive: bool,
+    pub archive: ArchiveState,
     /// The PAR2 files that the receipt lists but that do not exist.
     pub missing_parity: Vec<String>,
     /// The parsed content, or the reason why it cannot be used.
@@ -169,13 +186,14 @@ pub(crate) fn survey(
         };
 
         let receipt = read(&*files, &file, archive);
-        let is_present =
-            |receipt: &Receipt| archive_state(&*files, archive, Some(receipt.bytes)) == ArchiveState::Present;
-        let has_archive = !is_failure && receipt.as_ref().is_ok_and(is_present);
+        let archive = match &receipt {
+            Ok(receipt) if !is_failure => archive_state(&*files, archive, Some(receipt.bytes)),
+            _ => ArchiveState::Missing,
+        };
         let parity = receipt.iter().flat_map(names::parity);
         let missing_parity = parity.filter(|file| !is_file(&*files, file)).cloned().collect();
         let is_empty_report = names::is_refused(&file) && matches!(files.state(&file), Ok(FileState::File(0)));
-        found.push(FoundReceipt { file, is_failure, is_empty_report, has_archive, missing_parity, receipt });
+        found.push(FoundReceipt { file, is_failure, is_empty_report, archive, missing_parity, receipt });
     }
     Ok((found, decisions(&*files)))
 }
@@ -201,8 +219,8 @@ pub(super) fn is_file(files: &dyn Files, name: &str) -> bool {
 }
 
 /// The result of comparing an archive's size with its receipt.
-#[derive(Clone, Copy, PartialEq, Eq)]
-pub(super) enum ArchiveState {
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(crate) enum ArchiveState {
     /// The archive is a regular file of the right size.
     Present,
     /// The archive does not exist. Someone deleted it, or a run crashed between deleting it and deleting its receipt.
@@ -216,6 +234,10 @@ pub(super) fn archive_state(files: &dyn Files, archive: &str, bytes: Option<u64>
     match files.state(archive) {
         Ok(FileState::Missing) => ArchiveState::Missing,
         Ok(FileState::File(size)) if bytes.is_none_or(|bytes| size == bytes) => ArchiveState::Present,
-        Ok(_) | Err(_) => ArchiveState::Mismatched,
+        Ok(_) => ArchiveState::Mismatched,
+        Err(error) => {
+            files.receipts().add_error(&PublishError::io("stat", files.path_of(archive))(error));
+            ArchiveState::Mismatched
+        }
     }
 }

@@ -35,6 +35,8 @@ pub struct Expired {
     pub archives: Vec<PathBuf>,
     /// Archives that are kept because their size differs from their receipt.
     pub mismatched: Vec<PathBuf>,
+    /// Whether one of those is newer than all good archives.
+    pub is_newest_mismatched: bool,
     /// Archives that are kept because their digest differs from their receipt.
     pub damaged: Vec<PathBuf>,
     /// Good archives that are kept, with the reasons.
@@ -166,7 +168,10 @@ impl Pruner {
     }
 
     /// Reads the receipts in the directory.
-    pub(crate) fn history(&self) -> Result<StoredReceipts, PublishError> {
+    ///
+    /// # Errors
+    /// Fails if the directory cannot be read.
+    pub fn history(&self) -> Result<StoredReceipts, PublishError> {
         StoredReceipts::of(&*self.files)
     }
 
@@ -277,6 +282,9 @@ impl Pruner {
             let is_held = history.is_held(&receipt.archive);
             archives.push(StoredArchive { receipt: receipt.clone(), condition, is_held });
         }
+        if let Some(error) = files.receipts().error() {
+            return Err(error);
+        }
         Ok(Inventory { archives, decisions: history.decisions })
     }
 
@@ -333,7 +341,11 @@ impl Pruner {
                     "{} could not be checked, so it does not replace older archives: {reason}",
                     escaped_path(&path)
                 )),
-                _ => expired.mismatched.push(path),
+                _ => {
+                    let order = archive.receipt.order_in_series();
+                    expired.is_newest_mismatched |= plan.kept.iter().all(|(good, _)| good.order_in_series() < order);
+                    expired.mismatched.push(path);
+                }
             }
         }
         expired

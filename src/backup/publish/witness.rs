@@ -179,8 +179,9 @@ impl<'a> WitnessConditions<'a> {
         // The census of what was taken for an increment is not in its baseline.
         let lacks_own_census = self.decisions.archives.is_full(newer)
             && newer.baseline.as_ref().is_some_and(|own| !own.is_empty() && own.latest().sequence != newer.sequence);
+        let was_compared = newer.was_compared();
         let newer = self.with_losses(newer);
-        !lacks_own_census && was_compared_with(newer, old) && !self.is_unread(newer, old)
+        was_compared && !lacks_own_census && was_compared_with(newer, old) && !self.is_unread(newer, old)
     }
 
     /// Returns whether two archives of this series certainly hold the same host's data. The only doubtful case is a

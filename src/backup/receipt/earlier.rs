@@ -8,12 +8,13 @@ use std::collections::BTreeSet;
 use veritar_core::code::Severity;
 use veritar_core::escaped_message;
 use veritar_history::LossEvidence;
-use veritar_history::document::{Finding, Receipt};
+use veritar_history::document::{Finding, Receipt, RunFinding};
 
 /// The warnings of the last good backup of a series.
 #[derive(Debug, Clone, Default)]
 pub(crate) struct EarlierWarnings {
-    /// The warnings in its receipt, and the codes of its findings.
+    run_findings: Vec<RunFinding>,
+    /// The codes of the findings about its archive, and the warnings that an earlier release wrote without a code.
     warnings: BTreeSet<String>,
     losses: LossEvidence,
     /// The name of its archive.
@@ -24,8 +25,10 @@ pub(crate) struct EarlierWarnings {
 impl EarlierWarnings {
     pub(crate) fn of(receipt: &Receipt) -> Self {
         let codes = findings(receipt).map(|finding| finding.code.to_string());
+        let without_code = if receipt.run_findings.is_empty() { &receipt.warnings[..] } else { &[] };
         Self {
-            warnings: codes.chain(receipt.warnings.iter().cloned()).collect(),
+            run_findings: [receipt.run_findings.clone(), receipt.data_findings()].concat(),
+            warnings: codes.chain(without_code.iter().cloned()).collect(),
             losses: receipt.loss_evidence(),
             archive: receipt.archive.clone(),
             has_baseline: receipt.baseline.is_some(),
@@ -36,12 +39,12 @@ impl EarlierWarnings {
     /// include its lost items, and the first new finding with each code. A finding is new if its code is new, or if it
     /// reports a further loss.
     pub(super) fn new_in(&self, receipt: &Receipt) -> Vec<String> {
-        // A warning is not new just because its command names the new archive.
-        let is_known = |warning: &String| {
-            self.warnings.contains(warning) || self.warnings.contains(&warning.replace(&receipt.archive, &self.archive))
+        let is_known = |warning: &RunFinding| {
+            self.run_findings.iter().any(|known| !known.is_note && known.repeats(warning))
+                || self.warnings.contains(&warning.message)
         };
-        let own_warnings = receipt.warnings.iter().filter(|warning| !is_known(warning));
-        let mut new: Vec<String> = own_warnings.cloned().collect();
+        let own_warnings = receipt.run_findings.iter().filter(|finding| !finding.is_note && !is_known(finding));
+        let mut new: Vec<String> = own_warnings.map(|warning| warning.message.clone()).collect();
 
         let losses = receipt.loss_evidence();
         let mut seen_codes = BTreeSet::new();

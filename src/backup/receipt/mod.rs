@@ -11,7 +11,7 @@ use base64::Engine as _;
 use base64::prelude::BASE64_STANDARD;
 use jiff::Timestamp;
 use veritar_core::{escaped_message, escaped_short, hex};
-use veritar_history::document::{CommandInfo, EncodingInfo, Overall, Receipt, Redundancy};
+use veritar_history::document::{CommandInfo, EncodingInfo, Overall, Receipt, Redundancy, RunCode, RunFinding};
 use veritar_io::process::{CommandRun, ExitStatus};
 use veritar_report::{ArchiveReport, report_document};
 use veritar_verify::{ParityLayout, Percent, Verdict, Verification};
@@ -25,6 +25,9 @@ use crate::series::this_machine;
 use encryption_header::encryption_header;
 
 pub(crate) use earlier::EarlierWarnings;
+
+/// The maximum number of files that a receipt lists for `status` and `audit`, because they changed.
+const MAX_CHANGED_FILES: usize = 5;
 
 /// The number of lines of stderr that the receipt keeps for a successful command. For a failed command, it keeps all
 /// lines.
@@ -78,7 +81,10 @@ impl RecordRun for Receipt {
         for (name, value) in &inspection.facts {
             self.add_fact(name, value.clone());
         }
-        self.warnings.extend(inspection.warnings.iter().cloned());
+        let advice = inspection.warnings.iter().cloned().map(RunFinding::from);
+        for finding in inspection.incompleteness.iter().cloned().chain(advice) {
+            self.add_warning(finding);
+        }
     }
 
     fn set_redundancy(&mut self, percent: Percent) {
@@ -99,8 +105,11 @@ impl RecordRun for Receipt {
         for (name, value) in &report.facts {
             self.add_fact(name, value.clone());
         }
-        self.warnings.extend(report.warnings.iter().cloned());
-        self.changed_files.extend(report.changed_files.iter().cloned());
+        for finding in &report.warnings {
+            self.add_warning(finding.clone());
+        }
+        let changed = report.warnings.iter().filter(|finding| finding.code == RunCode::FileChanged && !finding.is_note);
+        self.changed_files.extend(changed.take(MAX_CHANGED_FILES).map(|finding| finding.subject().to_owned()));
     }
 
     fn set_written(&mut self, written: &WrittenArchive) {

@@ -8,7 +8,7 @@ use schemars::JsonSchema;
 use serde::Serialize;
 use veritar_core::{escaped_message, escaped_short};
 use veritar_history::Loss;
-use veritar_history::document::{ChainPosition, Jobs, KeptArchive, Receipt, SeriesDecisions};
+use veritar_history::document::{ChainPosition, Jobs, KeptArchive, Receipt, RunCode, SeriesDecisions};
 
 /// The state of the jobs of a series.
 #[derive(Debug, Clone, Default, Serialize, JsonSchema)]
@@ -25,6 +25,9 @@ pub(super) struct JobStatus {
     /// The last archive of each job, if a background process may have failed to write its part.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub(super) with_unchecked_writer: Vec<String>,
+    /// The warnings of the last backup of each job that say that it may lack data.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub(super) may_be_incomplete: Vec<String>,
     /// Present if a run or an archive is missing from the chain of the last incremental backup.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub(super) chain_gap: Option<String>,
@@ -86,9 +89,18 @@ impl JobStatus {
     }
 
     fn add_last_backup(&mut self, receipt: &Receipt) {
-        self.changed_files.extend(receipt.changed_files.iter().map(|file| escaped_message(file)));
-        if receipt.has_unchecked_writer() {
-            self.with_unchecked_writer.push(escaped_short(receipt.archive.as_bytes()));
+        let archive = escaped_short(receipt.archive.as_bytes());
+        for finding in receipt.data_findings() {
+            if finding.code == RunCode::FileChanged {
+                self.changed_files.push(escaped_message(finding.subject()));
+                continue;
+            }
+            let mut reason = escaped_message(&finding.message);
+            if finding.is_about_unchecked_writer() {
+                self.with_unchecked_writer.push(archive.clone());
+                "its command left a background process".clone_into(&mut reason);
+            }
+            self.may_be_incomplete.push(format!("{archive} may be incomplete, because {reason}"));
         }
         self.kept_beyond_policy.extend_from_slice(&receipt.kept_beyond_policy);
         self.chain_gap = self.chain_gap.take().or(receipt.chain.as_ref().and_then(ChainPosition::describe_gap));

@@ -51,6 +51,7 @@ const CHAIN_GAP: &str = "the chain of the last backup is incomplete; make a full
 
 /// The message for a series whose last run published no archive.
 const LAST_RUN_FAILED: &str = "the last run failed";
+const NEWEST_MISMATCHED: &str = "the size of the newest archive differs from its receipt; run the backup again";
 
 /// The conditions that the backups must meet, and the selection of the series to check.
 #[derive(Debug, Clone, Default)]
@@ -367,8 +368,8 @@ impl Series {
         let cluster = latest_fact("cluster");
 
         let good_archives = runs.iter().filter(|run| run.kind == RunKind::Good).count();
-        let lost_archives = runs.iter().filter(|run| run.kind == RunKind::Lost).count();
-        let last_lost = runs.iter().rfind(|run| run.kind == RunKind::Lost).map(|run| run.run.archive.clone());
+        let lost_archives = runs.iter().filter(|run| run.kind.is_lost()).count();
+        let last_lost = runs.iter().rfind(|run| run.kind.is_lost()).map(|run| run.run.archive.clone());
         let last_good = runs.iter().copied().rfind(|run| run.kind == RunKind::Good);
         let failures = failures_after(&runs, |run| run.kind == RunKind::Good);
 
@@ -453,6 +454,8 @@ fn oldest_first(runs: &mut [FoundRun], now: jiff::Timestamp) -> Vec<&FoundRun> {
 fn check_series(runs: &[&FoundRun], last_good: Option<&FoundRun>, deadline: Deadline<'_>) -> (Overall, Option<String>) {
     // A run that passed resolves the failures before it, even if its archive was moved away later.
     let has_last_run_failed = !failures_after(runs, |run| run.kind != RunKind::Failed).is_empty();
+    let newest_archive = runs.iter().rfind(|run| run.kind != RunKind::Failed);
+    let is_newest_mismatched = newest_archive.is_some_and(|run| run.kind == RunKind::Mismatched);
     let lacks_object_lock = last_good.is_some_and(|run| run.receipt.is_unlocked());
     let lacks_parity = last_good.is_some_and(|run| !run.run.missing_par2_files.is_empty());
 
@@ -460,6 +463,7 @@ fn check_series(runs: &[&FoundRun], last_good: Option<&FoundRun>, deadline: Dead
         (Overall::Pass | Overall::Inconclusive, _) if has_last_run_failed => {
             (Overall::Fail, Some(LAST_RUN_FAILED.to_owned()))
         }
+        (Overall::Pass, _) if is_newest_mismatched => (Overall::Fail, Some(NEWEST_MISMATCHED.to_owned())),
         (Overall::Pass, _) if lacks_object_lock => (Overall::Fail, Some(NOT_LOCKED.to_owned())),
         (Overall::Pass, _) if lacks_parity => (Overall::Fail, Some(NO_PARITY.to_owned())),
         result => result,

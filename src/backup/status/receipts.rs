@@ -10,7 +10,7 @@ use veritar_history::SeriesPosition;
 use veritar_history::document::{Overall, Receipt, SeriesDecisions, SeriesId};
 
 use super::Run;
-use crate::publish::{PublishError, Target, survey};
+use crate::publish::{ArchiveState, PublishError, Target, survey};
 
 /// A sequence number that sorts a refused run after all other runs.
 const AFTER_ALL_RUNS: u64 = u64::MAX;
@@ -34,9 +34,17 @@ pub(super) struct FoundRun {
 pub(super) enum RunKind {
     /// The run passed, and its archive exists.
     Good,
-    /// The run passed, but its archive is missing or has a different size.
-    Lost,
+    /// The run passed, but its archive is missing. It may have been moved away.
+    Missing,
+    /// The run passed, but its archive has a different size.
+    Mismatched,
     Failed,
+}
+
+impl RunKind {
+    pub(super) fn is_lost(self) -> bool {
+        matches!(self, Self::Missing | Self::Mismatched)
+    }
 }
 
 /// Reads the receipts in `target`. For each file that cannot be used, it adds a verdict and a message to `problems`.
@@ -56,12 +64,11 @@ pub(super) fn read(
         match found.receipt {
             Ok(mut receipt) => {
                 decisions.archives.apply_to(&mut receipt);
-                let kind = if found.is_failure || !receipt.has_passed() {
-                    RunKind::Failed
-                } else if found.has_archive {
-                    RunKind::Good
-                } else {
-                    RunKind::Lost
+                let kind = match found.archive {
+                    _ if found.is_failure || !receipt.has_passed() => RunKind::Failed,
+                    ArchiveState::Present => RunKind::Good,
+                    ArchiveState::Missing => RunKind::Missing,
+                    ArchiveState::Mismatched => RunKind::Mismatched,
                 };
                 receipts.push((kind, found.missing_parity, receipt));
             }

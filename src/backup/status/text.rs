@@ -121,9 +121,7 @@ fn detail_rows(series: &Series, has_namesake: bool) -> Vec<(&'static str, String
             format!("{} changed while being read, and may be inconsistent", jobs.changed_files.join(", ")),
         ));
     }
-    for archive in &jobs.with_unchecked_writer {
-        rows.push(("warning", format!("{archive} may be incomplete, because its command left a background process")));
-    }
+    rows.extend(jobs.may_be_incomplete.iter().map(|warning| ("warning", warning.clone())));
     rows.extend(jobs.chain_gap.clone().map(|gap| ("chain", gap)));
     for archive in &jobs.other_jobs {
         rows.push(("other job", format!("last wrote {archive}")));

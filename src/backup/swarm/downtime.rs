@@ -274,7 +274,7 @@ pub fn run_restart_helper(print: impl Fn(&str) + Send + Sync + 'static) -> Resul
 
     let failure = restarted.err();
     let commands = context.commands();
-    let warnings = context.take_warnings();
+    let warnings: Vec<String> = context.take_warnings().into_iter().map(|advice| advice.message).collect();
     let is_received =
         send(&Reply::Restarted(RestartReport { is_overdue, commands, warnings, failure: failure.clone() }));
     // If veritar has received the report, it releases the swarm's backup lock and reports any failure itself.

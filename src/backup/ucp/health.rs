@@ -3,6 +3,7 @@
 use std::time::{Duration, Instant};
 
 use veritar_core::escaped_short;
+use veritar_history::document::{RunCode, RunFinding};
 use veritar_io::process::Command;
 
 use crate::context::BackupContext;
@@ -20,11 +21,12 @@ pub(super) fn wait(docker: &Command, context: &BackupContext) -> Result<(), Back
         (names.is_empty() || started.elapsed() >= MAX_WAIT).then_some(names)
     })?;
     if !unhealthy.is_empty() {
-        context.add_warning(format!(
+        let message = format!(
             "UCP is not healthy after {} seconds, so its backup may be incomplete; check {}",
             MAX_WAIT.as_secs(),
             unhealthy.join(", ")
-        ));
+        );
+        context.add_warning(RunFinding::new(RunCode::MayBeIncomplete, "unhealthy UCP", message));
     }
     Ok(())
 }

@@ -19,6 +19,7 @@ use std::time::Duration;
 
 use veritar_core::{Secret, escaped_path, escaped_short};
 use veritar_history::cluster::ProductImage;
+use veritar_history::document::{RunCode, RunFinding};
 use veritar_io::process::{Command, CommandFailure};
 
 use crate::client::logged_errors;
@@ -282,9 +283,9 @@ impl Ucp {
         let is_encrypted_by_veritar = out.finish().map_err(|error| product_file::write_error(error, context))?;
         if is_encrypted_by_veritar {
             report.facts.push(("encrypted-by", "veritar".to_owned()));
-            report.warnings.push(
-                "UCP did not encrypt the archive, so veritar did, with the same passphrase; leave out --encrypt-by-product".to_owned(),
-            );
+            let advice = "UCP did not encrypt the archive, so veritar did, with the same passphrase; leave out \
+                          --encrypt-by-product";
+            report.warnings.push(advice.to_owned().into());
         }
         Ok(())
     }
@@ -380,13 +381,15 @@ impl Product for Ucp {
         let mut warnings = Vec::new();
         let name = VERSIONED_CONTAINERS.iter().find(|known| containers.iter().any(|name| name == **known));
         let container = name.map(|name| Container::inspect(docker, name, context)).transpose()?;
+        let mut incompleteness = None;
         if let (Some(name), Some(container)) = (name, &container)
             && !container.is_running()
         {
-            warnings.push(format!(
+            let message = format!(
                 "the container {name} is not running, and a backup of a stopped UCP can be incomplete; check that UCP \
                  is healthy"
-            ));
+            );
+            incompleteness = Some(RunFinding::new(RunCode::MayBeIncomplete, "stopped UCP", message));
         }
 
         let has_health_checks = container.as_ref().is_some_and(Container::has_health_check);
@@ -430,6 +433,7 @@ impl Product for Ucp {
             family: series,
             facts,
             warnings,
+            incompleteness,
             format: if self.options.passphrase.is_some() { ProductFormat::OpenPgp } else { ProductFormat::Tar },
             ..Inspection::default()
         })

@@ -266,7 +266,7 @@ impl BackupJob<'_> {
                 ("completed", api.sanitize(&info.completed)),
                 ("ucp-bytes", bytes.to_string()),
             ],
-            warnings: if self.options.keep_copy { vec![own_copy.remaining_warning()] } else { Vec::new() },
+            warnings: if self.options.keep_copy { vec![own_copy.remaining_warning().into()] } else { Vec::new() },
             ..ProductReport::default()
         })
     }

@@ -310,7 +310,7 @@ impl Product for UcpApi {
         if is_published {
             own_copy.remove(context)
         } else {
-            ProductReport { warnings: vec![own_copy.remaining_warning()], ..ProductReport::default() }
+            ProductReport { warnings: vec![own_copy.remaining_warning().into()], ..ProductReport::default() }
         }
     }
 }

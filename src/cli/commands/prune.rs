@@ -6,7 +6,7 @@ use std::sync::Arc;
 
 use clap::builder::{OsStringValueParser, TypedValueParser as _};
 use clap::{Args as ClapArgs, ValueHint};
-use veritar_backup::{Expired, Pruner, Retention, StoredReceipts, Target, TargetDirectory};
+use veritar_backup::{Expired, Pruner, Retention, Target, TargetDirectory};
 use veritar_core::{escaped, escaped_path};
 use veritar_history::document::SeriesId;
 
@@ -68,7 +68,7 @@ pub(crate) fn run(args: &PruneArgs) -> Result<Exit, CliError> {
         } else {
             Pruner::new(&TargetDirectory::open(target)?, retention, Arc::default())
         };
-        let history = StoredReceipts::read(target)?.with_decisions()?;
+        let history = pruner.history()?.with_decisions()?;
         if history.receipts.is_empty() {
             let path = target.path();
             output::print_warning(&format!("no receipts in {}; check that the disk is mounted", escaped_path(&path)));
@@ -82,7 +82,7 @@ pub(crate) fn run(args: &PruneArgs) -> Result<Exit, CliError> {
             if !result.warnings.is_empty() {
                 exit = exit.worse(Exit::InputOutput);
             }
-            if !result.damaged.is_empty() {
+            if !result.damaged.is_empty() || result.is_newest_mismatched {
                 exit = exit.worse(Exit::Fail);
             }
             let mut out = output::standard();

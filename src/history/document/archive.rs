@@ -13,7 +13,7 @@ use serde::{Deserialize, Serialize};
 use veritar_core::code::{self, Code, Severity};
 use veritar_core::{FindingKind, Precedence, with_member};
 
-use super::{ChainPosition, Database, Overall, RegistryBlobs, SeriesJob, TextOrBytes};
+use super::{ChainPosition, Database, Overall, RegistryBlobs, RunFinding, SeriesJob, TextOrBytes};
 use crate::backup_time::BackupTime;
 use crate::baseline::Baseline;
 use crate::facts::Facts;
@@ -440,9 +440,9 @@ pub struct ReceiptSummary {
     /// The place of the backup in its chain, if its job is incremental.
     #[serde(skip)]
     pub chain: Option<Box<ChainPosition>>,
-    /// The first files that changed while they were read.
+    /// The warnings of the run that are about its data.
     #[serde(skip)]
-    pub changed_files: Vec<String>,
+    pub data_findings: Vec<RunFinding>,
     /// Whether a background process may have failed to write its part of the archive.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub has_unchecked_writer: bool,

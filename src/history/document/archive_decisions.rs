@@ -40,9 +40,13 @@ impl ArchiveDecisions {
 
     /// Corrects the level in a `receipt` that was just read.
     pub fn apply_to(&self, receipt: &mut Receipt) {
+        if let Some(chain) = &mut receipt.possible_chain {
+            chain.doubted.take_if(|doubted| self.full.contains_key(doubted));
+        }
         if !self.is_full(receipt) {
             return;
         }
+        receipt.add_fact(Receipt::CONFIRMED_FACT, "full".to_owned());
         receipt.possible_chain = None;
         receipt.facts.remove(Receipt::RETENTION_FACT);
         if receipt.may_be_incremental() {

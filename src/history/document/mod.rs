@@ -18,6 +18,7 @@ mod receipt_passwords;
 mod receipt_sizes;
 mod receipt_writing;
 mod rehearsal;
+mod run_finding;
 mod scope;
 mod series;
 
@@ -44,6 +45,7 @@ pub use lineage::{FIRST_LINEAGE, LastBackup, Lineages, Succession};
 pub use receipt::{Boot, CommandInfo, EncodingInfo, LockInfo, Machine, Receipt, Redundancy, SecretId, VerifiedBytes};
 pub use receipt_writing::{MAX_RECEIPT_BYTES, named_series};
 pub use rehearsal::{Prerequisite, RehearsalReport, RehearsedArchive, Restored, RestoredDatabase, RestoredTable, Step};
+pub use run_finding::{RunCode, RunFinding};
 pub use scope::Scope;
 pub use series::{Acceptance, Decision, SeriesDecisions, SeriesId, last_without_baseline};
 

@@ -12,7 +12,8 @@ use serde::{Deserialize, Deserializer, Serialize};
 use veritar_core::code::Severity;
 
 use super::{
-    ArchiveRecord, ChainPosition, Job, KeptArchive, Overall, ReceiptSummary, Report, Rule, Scope, Tool, parse_json,
+    ArchiveRecord, ChainPosition, Job, KeptArchive, Overall, ReceiptSummary, Report, Rule, RunFinding, Scope, Tool,
+    parse_json,
 };
 use crate::baseline::Baseline;
 use crate::facts::ChainLink;
@@ -130,7 +131,10 @@ pub struct Receipt {
     /// The commands that ran.
     #[serde(default)]
     pub ran: Vec<CommandInfo>,
-    /// The warnings of the run.
+    /// The warnings and notes about the run.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub run_findings: Vec<RunFinding>,
+    /// The messages of the warnings about the run.
     #[serde(default)]
     pub warnings: Vec<String>,
     /// The warnings that the last good backup of the series did not have, including those of the verification. Someone
@@ -300,6 +304,7 @@ impl Receipt {
     pub fn without_details(mut self) -> Self {
         self.ran.retain(|command| command.has_unchecked_writer);
         self.ran.shrink_to_fit();
+        self.run_findings.retain(RunFinding::is_about_data);
         self.paths = None;
         if let Some(baseline) = &mut self.baseline {
             baseline.forget_items();
@@ -474,7 +479,8 @@ impl From<Receipt> for ReceiptSummary {
         let (shrank_to, shrank_from) = receipt.shrinkage().unzip();
         let looks_incremental = receipt.looks_incremental();
         let has_unchecked_writer = receipt.has_unchecked_writer();
-        let Receipt { product, family, sequence, created, bytes, baseline, job, chain, changed_files, .. } = receipt;
+        let data_findings = receipt.data_findings();
+        let Receipt { product, family, sequence, created, bytes, baseline, job, chain, .. } = receipt;
         Self {
             product,
             series: family,
@@ -492,7 +498,7 @@ impl From<Receipt> for ReceiptSummary {
             job: None,
             job_run: job.map(|job| (job.id, job.runs)),
             chain: chain.map(Box::new),
-            changed_files,
+            data_findings,
             has_unchecked_writer,
         }
     }

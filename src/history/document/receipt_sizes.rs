@@ -2,7 +2,7 @@
 
 use veritar_core::human_bytes;
 
-use super::{Receipt, VerifiedBytes};
+use super::{Receipt, RunFinding, VerifiedBytes};
 use crate::size::{BackupSize, MAX_COMPARED, SizeChange, usual_size};
 
 impl Receipt {
@@ -70,12 +70,12 @@ impl Receipt {
             self.stable_bytes.push(bytes.saturating_sub(self.archive_facts().volatile_bytes.unwrap_or_default()));
         }
         if let Some((size, usual)) = self.shrinkage() {
-            self.add_warning(format!(
+            self.add_warning(RunFinding::retention(format!(
                 "the data shrank to {} from the usual {}; check whether something is missing while older archives \
                  still contain it",
                 human_bytes(size),
                 human_bytes(usual)
-            ));
+            )));
         }
     }
 

@@ -8,7 +8,7 @@ use jiff::Timestamp;
 use veritar_core::escaped;
 use veritar_io::ObjectLock;
 
-use super::{LockInfo, Receipt, VerifiedBytes};
+use super::{LockInfo, Receipt, RunFinding, VerifiedBytes};
 use crate::baseline::{Baseline, Completeness, ItemChoices, Loss, Sighting};
 use crate::census::Census;
 
@@ -60,20 +60,22 @@ impl Receipt {
             choices.silenced.iter().any(|accepted| accepted.is_exact() && baseline.covers(accepted, loss))
         };
         let reported = baseline.reported().filter(|loss| !is_silenced(loss)).take(MAX_LOSS_WARNINGS);
-        self.warnings.extend(reported.map(|loss| loss.warning(&self.family)));
+        for loss in reported {
+            self.add_warning(RunFinding::retention(loss.warning(&self.family)));
+        }
         for loss in displaced {
-            self.add_warning(format!(
+            self.add_warning(RunFinding::retention(format!(
                 "{} is no longer kept for the last copy of {}, because eight newer or larger losses are protected",
                 escaped(loss.last.archive.as_bytes()),
                 loss.subject()
-            ));
+            )));
         }
         if let Some(oldest) = baseline.next_to_release() {
-            self.add_warning(format!(
+            self.add_warning(RunFinding::retention(format!(
                 "if another table or directory is lost, {} is no longer kept for its lost data; protect it with \
                  `veritar series --hold` if you need it",
                 escaped(oldest.archive.as_bytes())
-            ));
+            )));
         }
         self.baseline = Some(baseline);
     }
@@ -117,13 +119,6 @@ impl Receipt {
     /// Records a fact about the backup, such as its host.
     pub fn add_fact(&mut self, name: &str, value: String) {
         self.facts.insert(name.to_owned(), value);
-    }
-
-    /// Adds a warning, unless it is there already.
-    pub fn add_warning(&mut self, warning: String) {
-        if !self.warnings.contains(&warning) {
-            self.warnings.push(warning);
-        }
     }
 
     /// Records which bytes were verified, and warns if they were not the bytes that are stored.

@@ -15,7 +15,7 @@ use serde::{Deserialize, Serialize};
 
 use crate::census::{Census, Profile};
 use crate::database::Database;
-use crate::level::PathSample;
+use crate::level::ArchivedFiles;
 
 pub use increments::{InnerSnapshotArchive, InnerSnapshotArchives, SnapshotArchive};
 pub use listing::{Listing, ListingReader};
@@ -54,9 +54,12 @@ pub struct Facts {
     /// Present if the backup is a directory of duplicity. The census then describes the files that it restores.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub duplicity: Option<Box<DuplicityChain>>,
-    /// A sample of its paths, if a backup has asked for one. Its receipt has it in `paths`.
+    /// Its paths, if a backup has asked for them. Its receipt has a sample in `paths`.
     #[serde(skip)]
-    pub paths: Option<Box<PathSample>>,
+    pub paths: Option<Box<ArchivedFiles>>,
+    /// The same for the inner archives that were written during that backup.
+    #[serde(skip)]
+    pub inner_paths: Option<Box<ArchivedFiles>>,
     /// How much of the content is in caches, logs, sessions and queues.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub volatile_bytes: Option<u64>,

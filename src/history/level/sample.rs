@@ -2,24 +2,19 @@
 //!
 //! The doc comments of the types that derive `JsonSchema` become the descriptions in the published schemas.
 
-use std::collections::{BTreeSet, HashMap};
+use std::collections::BTreeMap;
 
 use base64::Engine as _;
 use base64::prelude::BASE64_STANDARD;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
-use veritar_core::{base_name, normalized, parent_path};
+use veritar_core::parent_path;
 
-use crate::census::{Profile, is_archive_name, is_volatile_path, long_hash};
+use super::members::{MemberHashes, PathHash, path_hash};
+use crate::census::is_volatile_path;
 
 /// With this many paths, the absence of one file in 200 is noticed 99 times out of 100.
 const MAX_PATHS: usize = 1024;
-
-/// This many directories are remembered while an archive is read.
-const MAX_DIRECTORIES: usize = 100_000;
-
-/// Their paths may take this much memory.
-const MAX_DIRECTORY_BYTES: usize = 16 << 20;
 
 /// Only the remainder of a size is stored, because a receipt is not encrypted.
 const SIZE_MODULUS: u64 = 251;
@@ -34,7 +29,7 @@ pub struct PathSample {
     /// The number of all files.
     pub(super) files: u64,
     /// The modification time of the oldest file, in seconds since 1970.
-    pub(super) oldest: Option<i64>,
+    pub oldest: Option<i64>,
     /// The same for the newest member that is named like an archive.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub newest_archive: Option<i64>,
@@ -47,25 +42,20 @@ pub struct PathSample {
     /// The hashed paths and the times, in base64.
     #[schemars(with = "String")]
     paths: SortedPaths,
-    /// The directories, by their hashes. Only the newest backup needs them.
-    #[serde(skip)]
-    directories: HashMap<u32, Directory>,
-    /// The total length of their paths.
-    #[serde(skip)]
-    directory_bytes: usize,
-}
-
-#[derive(Debug, Clone, PartialEq, Eq)]
-struct Directory {
-    path: Box<[u8]>,
-    modified: i64,
+    /// For each of those paths that has a date, its hash without the date.
+    #[serde(skip_serializing_if = "BTreeMap::is_empty")]
+    undated: BTreeMap<u32, u32>,
+    /// The hashed paths of all members in base64, if only a comparison can show the level of later backups.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    #[schemars(with = "Option<String>")]
+    pub members: Option<MemberHashes>,
 }
 
 /// One version of a file. Two values are equal if the file has not changed.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) struct SampledPath {
-    hash: u32,
-    directory: u32,
+    pub(super) hash: u32,
+    pub(super) directory: u32,
     modified: u32,
     size_remainder: u8,
     pub(super) is_volatile: bool,
@@ -76,71 +66,54 @@ pub(super) struct SampledPath {
 struct SortedPaths(Vec<SampledPath>);
 
 impl SampledPath {
-    fn new(hash: u32, bytes: u64, modified: i64, is_volatile: bool) -> Self {
-        let modified = u32::try_from(modified.max(0)).unwrap_or(u32::MAX);
-        Self { hash, directory: 0, modified, size_remainder: (bytes % SIZE_MODULUS) as u8, is_volatile }
-    }
-
     pub(super) fn modified(self) -> i64 {
         self.modified.into()
     }
 }
 
 impl PathSample {
-    /// Adds a file that was modified at this time, in seconds since 1970.
-    pub fn add_file(&mut self, path: &[u8], bytes: u64, modified: i64) {
-        let path = normalized(path);
+    /// Adds a file by its normalised path.
+    pub(super) fn add_file(&mut self, path: &[u8], bytes: u64, modified: i64, undated: Option<u32>) {
         self.files = self.files.saturating_add(1);
         self.oldest = Some(self.oldest.map_or(modified, |oldest| oldest.min(modified)));
-        if self.newest_archive < Some(modified) && is_archive_name(&String::from_utf8_lossy(base_name(&path))) {
-            self.newest_archive = Some(modified);
+        let hash = short_hash(path_hash(path));
+        if self.would_have(hash) {
+            let file = SampledPath {
+                hash,
+                directory: short_hash(path_hash(parent_path(path))),
+                modified: u32::try_from(modified.max(0)).unwrap_or(u32::MAX),
+                size_remainder: (bytes % SIZE_MODULUS) as u8,
+                is_volatile: is_volatile_path(path),
+            };
+            self.insert(file, undated);
         }
+    }
 
-        let hash = hash_of(&path);
-        if self.would_have(hash)
-            && let Err(position) = self.position_of(hash)
+    fn insert(&mut self, file: SampledPath, undated: Option<u32>) {
+        let Err(position) = self.position_of(file.hash) else { return };
+        let SortedPaths(paths) = &mut self.paths;
+        paths.insert(position, file);
+        self.undated.extend(undated.map(|undated| (file.hash, undated)));
+        if paths.len() > MAX_PATHS
+            && let Some(displaced) = paths.pop()
         {
-            let SortedPaths(paths) = &mut self.paths;
-            let file = SampledPath::new(hash, bytes, modified, is_volatile_path(&path));
-            paths.insert(position, SampledPath { directory: hash_of(parent_path(&path)), ..file });
-            self.is_partial |= paths.len() > MAX_PATHS;
-            paths.truncate(MAX_PATHS);
+            self.is_partial = true;
+            self.undated.remove(&displaced.hash);
         }
     }
 
-    /// Adds a directory that was modified at this time, in seconds since 1970.
-    pub fn add_directory(&mut self, path: &[u8], modified: i64) {
-        if self.directories.len() < MAX_DIRECTORIES && self.directory_bytes < MAX_DIRECTORY_BYTES {
-            let path = normalized(path);
-            self.directory_bytes += path.len();
-            self.directories.insert(hash_of(&path), Directory { path: path.into(), modified });
+    pub(super) fn merge(&mut self, other: &Self) {
+        self.files = self.files.saturating_add(other.files);
+        self.oldest = self.oldest.into_iter().chain(other.oldest).min();
+        self.newest_archive = self.newest_archive.max(other.newest_archive);
+        self.is_partial |= other.is_partial;
+        for file in other.paths() {
+            self.insert(file, other.undated_hash(file));
         }
     }
 
-    /// Returns the directories of this archive in which files of an `earlier` one are missing, each with its time.
-    pub fn directories_with_missing_files(&self, earlier: &Self) -> BTreeSet<(&[u8], i64)> {
-        let missing = earlier.paths().filter(|file| self.lacks(*file));
-        let directories = missing.filter_map(|file| self.directories.get(&file.directory));
-        directories.map(|directory| (&*directory.path, directory.modified)).collect()
-    }
-
-    /// Returns the modification time of the file at `path`, if it is in the sample.
-    pub fn time_of(&self, path: &[u8]) -> Option<i64> {
-        self.file_at(path).map(SampledPath::modified)
-    }
-
-    /// Returns the modification time of the file at `path` in an `earlier` archive, if this one lacks that file.
-    pub fn time_of_missing_file(&self, earlier: &Self, path: &[u8]) -> Option<i64> {
-        earlier.file_at(path).filter(|file| self.lacks(*file)).map(SampledPath::modified)
-    }
-
-    fn file_at(&self, path: &[u8]) -> Option<SampledPath> {
-        self.paths().nth(self.position_of(hash_of(&normalized(path))).ok()?)
-    }
-
-    /// Returns when the directory of an earlier archive's `file` was last modified, if this archive has it.
-    pub(super) fn directory_time(&self, file: SampledPath) -> Option<i64> {
-        self.directories.get(&file.directory).map(|directory| directory.modified)
+    pub(super) fn undated_hash(&self, file: SampledPath) -> Option<u32> {
+        self.undated.get(&file.hash).copied()
     }
 
     /// Whether the sample shows that the archive has no file with this path.
@@ -152,10 +125,8 @@ impl PathSample {
         self.paths.0.iter().copied()
     }
 
-    /// Pairs each file with its version in `later`, as far as that sample can show it.
-    pub(super) fn looked_up_in(&self, later: &Self) -> impl Iterator<Item = (SampledPath, Option<SampledPath>)> {
-        let version = |hash| later.paths.0.get(later.position_of(hash).ok()?).copied();
-        self.paths().filter(|file| later.would_have(file.hash)).map(move |file| (file, version(file.hash)))
+    pub(super) fn version_of(&self, file: SampledPath) -> Option<SampledPath> {
+        self.paths.0.get(self.position_of(file.hash).ok()?).copied()
     }
 
     fn position_of(&self, hash: u32) -> Result<usize, usize> {
@@ -167,23 +138,9 @@ impl PathSample {
     }
 }
 
-fn hash_of(path: &[u8]) -> u32 {
-    (long_hash(0, path) >> u32::BITS) as u32
-}
-
-/// The sample of a profile is smaller and has other hashes, so it can only be compared with that of another profile.
-impl From<&Profile> for PathSample {
-    fn from(profile: &Profile) -> Self {
-        let files = || profile.sample.files();
-        let paths = files().map(|file| SampledPath::new(file.path, file.bytes.into(), file.modified(), false));
-        Self {
-            files: profile.files,
-            oldest: files().map(|file| file.modified()).min(),
-            is_partial: !profile.sample.is_complete(),
-            paths: SortedPaths(paths.collect()),
-            ..Self::default()
-        }
-    }
+/// A sample stores only this part of each hash.
+pub(super) fn short_hash([start @ .., _, _]: PathHash) -> u32 {
+    u32::from_be_bytes(start)
 }
 
 impl From<SortedPaths> for String {

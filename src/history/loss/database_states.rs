@@ -7,8 +7,8 @@ use std::collections::BTreeMap;
 
 use veritar_core::escaped_short;
 
-use super::undated_path::UndatedPath;
 use crate::document::{Database, DatabaseKind};
+use crate::undated_path::UndatedPath;
 
 /// The dumps and databases of one backup.
 #[derive(Debug, Clone, Default)]

@@ -2,12 +2,12 @@
 
 use std::collections::BTreeMap;
 
-use veritar_core::escaped_short;
+use veritar_core::{escaped_message, escaped_short};
 
 use super::database_states::DatabaseStates;
-use super::undated_path::UndatedPath;
-use crate::document::{Finding, Receipt};
+use crate::document::{Finding, Receipt, RunCode, RunFinding};
 use crate::facts::{LossSign, is_about_emptiness};
+use crate::undated_path::UndatedPath;
 
 /// What the receipt of one backup says about data that may be missing or damaged, for each member.
 ///
@@ -21,8 +21,8 @@ pub struct LossEvidence {
     databases: DatabaseStates,
     /// The size of the content before compression.
     content_bytes: u64,
-    /// Whether a process with an unknown exit code had the output open.
-    has_unchecked_writer: bool,
+    /// The reasons why the run may not have written all data.
+    incompleteness: Vec<RunFinding>,
 }
 
 impl LossEvidence {
@@ -39,8 +39,14 @@ impl LossEvidence {
         if let Some(loss) = self.lost_database(earlier) {
             return Some(loss);
         }
-        if self.has_unchecked_writer && (!earlier.has_unchecked_writer || self.content_bytes < earlier.content_bytes) {
-            return Some("a background process may have failed to write its part".to_owned());
+        for reason in &self.incompleteness {
+            let is_new = !earlier.incompleteness.iter().any(|known| known.repeats(reason));
+            // A background process fails without a message, so only the size can reveal it.
+            if reason.is_about_unchecked_writer() && (is_new || self.content_bytes < earlier.content_bytes) {
+                return Some("a background process may have failed to write its part".to_owned());
+            } else if is_new {
+                return Some(format!("run/may-be-incomplete for \"{}\"", escaped_message(reason.subject())));
+            }
         }
         let too_many = "too many members are empty or damaged to compare them; if that is harmless, exclude them with \
             --skip-content";
@@ -123,7 +129,8 @@ impl Receipt {
         }
         evidence.may_be_incomplete = signs.may_be_incomplete || evidence.databases.may_have_more_empty;
         evidence.content_bytes = self.content_bytes.unwrap_or(self.bytes);
-        evidence.has_unchecked_writer = self.has_unchecked_writer();
+        evidence.incompleteness = self.data_findings();
+        evidence.incompleteness.retain(|finding| finding.code == RunCode::MayBeIncomplete);
         evidence
     }
 }

@@ -6,6 +6,5 @@
 
 mod database_states;
 mod evidence;
-mod undated_path;
 
 pub use evidence::LossEvidence;

@@ -29,6 +29,7 @@ use crate::reader::{ArchiveReader, GzipDecoding};
 use crate::result::Verification;
 use crate::settle::ReadOutcome;
 use crate::severity_overrides::SeverityOverrides;
+use crate::survey::SurveyRequest;
 use crate::verification::{MemberDigests, read_opened};
 
 /// A compressed member may expand to this size before its compression ratio is limited. The value is lower than for a
@@ -105,6 +106,8 @@ pub(super) struct InnerArchive {
     /// The number of bytes to return in [`MemberResult::decoded_start`]. It is ignored for an archive, database or
     /// dump.
     pub(super) wanted_decoded_bytes: usize,
+    /// See [`SurveyRequest::wants_paths`].
+    pub(super) wants_paths: bool,
     /// The memory that may still be used to apply SQLite logs to their databases inside this member.
     pub(super) sqlite_log_bytes: u64,
 }
@@ -256,7 +259,8 @@ impl InnerArchive {
             return Ok(not_read("raise --limit nested-archives=N"));
         }
         let options = if is_single_file { &self.options.base } else { self.options.for_container() };
-        let mut read = read_opened(reader, options, secrets, None, Default::default(), &[], MemberDigests::Discard)?;
+        let survey = SurveyRequest { wants_paths: self.wants_paths, ..SurveyRequest::default() };
+        let mut read = read_opened(reader, options, secrets, None, survey, &[], MemberDigests::Discard)?;
         let is_encrypted = read.read_outcome.layers.iter().any(|layer| layer.encrypted)
             || read.read_outcome.has_zip_password()
             || read.verified.as_ref().is_some_and(|verified| verified.has_encrypted_members);

@@ -105,6 +105,8 @@ pub(crate) struct ContentCheck<'s> {
     size: u64,
     /// The number of decoded bytes of the member that probes need.
     wanted_decoded_bytes: usize,
+    /// Whether the facts about the member get its paths, if it is an archive.
+    pub(crate) wants_paths: bool,
     /// The first bytes of the member, if they come in several pieces.
     head: Vec<u8>,
     state: CheckState,
@@ -138,6 +140,7 @@ impl<'s> ContentCheck<'s> {
             path: Vec::new(),
             size: 0,
             wanted_decoded_bytes: 0,
+            wants_paths: false,
             head: Vec::new(),
             state: CheckState::Idle,
             probes: None,
@@ -347,6 +350,7 @@ impl<'s> ContentCheck<'s> {
             options: Arc::clone(&self.inner_options),
             budget: self.limits.budget().open_inner()?,
             wanted_decoded_bytes: self.wanted_decoded_bytes,
+            wants_paths: self.wants_paths,
             sqlite_log_bytes: self.limits.sqlite_log_bytes.saturating_sub(self.held_bytes),
         })
     }

@@ -34,6 +34,8 @@ pub struct SurveyRequest {
     pub profile: Option<Vec<String>>,
     /// Present if `veritar backup` is writing the archive.
     pub backup: Option<BackupSurvey>,
+    /// Whether the facts get the paths of the archive in any case.
+    pub wants_paths: bool,
 }
 
 /// The request of a backup for the archive that it writes. The facts then identify some of its files.
@@ -41,6 +43,9 @@ pub struct SurveyRequest {
 pub struct BackupSurvey {
     /// Whether the command may write an increment, whose size says nothing.
     pub may_be_incremental: bool,
+    /// Present if the facts get the paths of the archive. They also get those of the inner archives that were modified
+    /// at this time or later, in seconds since 1970.
+    pub paths_since: Option<i64>,
     /// The size of the content of the previous backup.
     pub previous_size: Option<veritar_history::BackupSize>,
 }

@@ -46,6 +46,7 @@ impl Verifier<'_> {
         self.checked_path.extend_from_slice(clipped_path(entry.path));
         self.checked_offset = entry.offset;
         self.content_check.begin(entry.path, size);
+        self.content_check.wants_paths = self.facts.is_new(entry);
     }
 
     /// Whether the probes of the rules check a member so thoroughly that the general content check is unnecessary.

@@ -9,8 +9,9 @@ use veritar_backup::{
     ArchiveCondition, EarlierBackups, Inventory, JobSelection, LevelEvidence, Retention, StoredArchive, StoredReceipts,
     join_job, join_series, plan_deletions, record_level,
 };
+use veritar_core::{Entry, EntryKind};
 use veritar_history::document::{ArchiveRecord, KeptArchive, Overall, PathPresence, Receipt, Report, Scope};
-use veritar_history::{CensusTaker, ItemChoices};
+use veritar_history::{ArchivedFiles, CensusTaker, ItemChoices};
 
 use super::commands::check_commands;
 use super::oracle::kept_by_options;
@@ -59,7 +60,13 @@ impl Directory {
             let record = ArchiveRecord { facts: Some(evidence.facts.clone()), ..ArchiveRecord::default() };
             receipt.report = Some(Report::new(Overall::Pass, vec![record]));
             let load = |archive: &str| self.receipts.get(archive).cloned();
-            let earlier = EarlierBackups { of_job: &series.peers(&receipt), of_series: &series.receipts, load: &load };
+            let earlier = EarlierBackups {
+                of_job: &series.peers(&receipt),
+                of_series: &series.receipts,
+                load: &load,
+                read_members: &|receipt| archived_files(self.archives.get(&receipt.archive)?).members().cloned(),
+                are_all_known: true,
+            };
             let level = record_level(&mut receipt, &evidence, &earlier);
             // The census of `tar -g` would also have the files that it only lists.
             is_comparable = evidence.files.is_some() && !level.may_omit_unlisted_files;
@@ -123,4 +130,15 @@ impl Directory {
         self.history.receipts.retain(|receipt| self.archives.contains_key(&receipt.archive));
         deleted
     }
+}
+
+/// Returns what veritar notes about a tar of `files`, whose versions are their modification times.
+pub fn archived_files(files: &Files) -> ArchivedFiles {
+    let mut archived = ArchivedFiles::default();
+    for (path, changed) in files {
+        let mut entry = Entry::new(path.as_bytes(), EntryKind::File);
+        (entry.size, entry.mtime.seconds) = (1, *changed as i64);
+        archived.add(&entry);
+    }
+    archived
 }

@@ -4,7 +4,7 @@
 //! give exactly the files that the source had.
 
 use support::by_tier;
-use veritar_backup::{IncrementalMode, LevelEvidence, MissingFiles, Retention, SnapshotChange};
+use veritar_backup::{IncrementalMode, LevelEvidence, Retention, SnapshotChange, SourceTree};
 use veritar_history::document::{PathPresence, Scope};
 use veritar_history::{ChainLink, Facts, InnerSnapshotArchive, ItemChoices, SnapshotArchive};
 
@@ -57,11 +57,11 @@ impl Site {
             mode: (self.visibility != Visibility::OnlyArchive).then_some(&mode),
             snapshot: (self.visibility == Visibility::SnapshotFile && self.notices_failures).then_some(&change),
             period: None,
-            cutoff: None,
-            missing_files: &|_, _| MissingFiles::Deleted,
+            stated: None,
+            always_uses_newer: false,
+            source: &SourceTree::default(),
             facts: &facts,
             files: None,
-            content_bytes: 0,
             has_own_directories: false,
             follows_failed_run: std::mem::take(&mut self.has_unfinished_run) && self.notices_failures,
         };

@@ -6,11 +6,11 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use support::by_tier;
-use veritar_backup::{IncrementalMode, LevelEvidence, MissingFiles, Retention};
+use veritar_backup::{IncrementalMode, LevelEvidence, MissingFiles, Retention, Source, SourceTree};
 use veritar_history::document::{PathPresence, Scope};
-use veritar_history::{DatedSample, Facts, ItemChoices, PathSample};
+use veritar_history::{Absence, ArchivedFiles, Facts, ItemChoices, Level as StatedLevel};
 
-use super::directory::{Directory, Files, Run};
+use super::directory::{Directory, Files, Run, archived_files};
 use super::first_seed;
 use super::world::{HOUR, Random};
 
@@ -22,6 +22,8 @@ enum Spelling {
     OwnCommand,
     OneBranch,
     ScriptFile,
+    /// In a script file, whose calls have `--level`.
+    Stated,
     /// veritar sees neither the option nor the files.
     Hidden,
 }
@@ -31,6 +33,20 @@ enum Level {
     Full,
     Incremental,
     Differential,
+}
+
+/// A source on the machine that runs veritar.
+struct LocalSource<'a>(&'a Files);
+
+impl Source for LocalSource<'_> {
+    fn explain(&self, _: &ArchivedFiles, absence: &Absence<'_>) -> MissingFiles {
+        let exists = self.0.keys().any(|path| absence.includes(path.as_bytes()));
+        if exists { MissingFiles::LeftOut } else { MissingFiles::Deleted }
+    }
+
+    fn has_older_file(&self, newest: &ArchivedFiles) -> Option<bool> {
+        Some(self.0.values().any(|changed| Some(*changed as i64) < newest.sample().oldest))
+    }
 }
 
 /// The truth about one backup.
@@ -66,10 +82,9 @@ impl Site {
         };
         let mut files = self.source.clone();
         files.retain(|path, changed| *changed > since || self.status_changes.get(path) > Some(&since));
-        let mut sample = PathSample::default();
-        for (path, changed) in &files {
-            sample.add_file(path.as_bytes(), 1, *changed as i64);
-        }
+        let archived = archived_files(&files);
+        let stated = if level == Level::Full { StatedLevel::Full } else { StatedLevel::Incremental };
+        let (local, unknown) = (LocalSource(&self.source), SourceTree::default());
 
         let has_option =
             self.spelling == Spelling::OneBranch || (self.spelling == Spelling::OwnCommand && level != Level::Full);
@@ -77,12 +92,11 @@ impl Site {
             mode: has_option.then_some(&IncrementalMode::Newer(None)),
             snapshot: None,
             period: None,
-            cutoff: None,
-            missing_files: &|_, _| MissingFiles::Deleted,
+            stated: (self.spelling == Spelling::Stated).then_some(stated),
+            always_uses_newer: has_option && self.spelling == Spelling::OwnCommand,
+            source: if has_option { &local } else { &unknown },
             facts: &Facts::default(),
-            files: (self.spelling != Spelling::Hidden)
-                .then_some(DatedSample { sample: &sample, time: self.now as i64 }),
-            content_bytes: u64::MAX,
+            files: (self.spelling != Spelling::Hidden).then_some(&archived),
             has_own_directories: true,
             follows_failed_run: false,
         };
@@ -118,6 +132,7 @@ impl Site {
         self.source.insert("app/journal".to_owned(), time);
         for _ in 0..random.below(4) {
             let path = self.source.keys().nth(random.below(self.source.len())).unwrap().clone();
+
             match random.below(12) {
                 0 if path != "app/journal" => _ = self.source.remove(&path),
                 1 => _ = self.status_changes.insert(path, time),
@@ -156,14 +171,10 @@ fn play(seed: u64, spelling: Spelling) -> Result<bool, String> {
 
 #[test]
 fn each_archive_keeps_its_chain_and_old_chains_go() {
-    for spelling in [Spelling::OwnCommand, Spelling::OneBranch, Spelling::ScriptFile] {
-        let (first, count) = (first_seed(), by_tier(12, 10_000));
-        let is_tidy =
-            |seed: &u64| play(*seed, spelling).unwrap_or_else(|error| panic!("seed {seed}, {spelling:?}: {error}"));
-        // After many old files, or the oldest one, were deleted, only the user can confirm a full backup.
-        let tidy = (first..first + count).filter(is_tidy).count() as u64;
-        println!("{spelling:?}: {tidy} of {count} histories keep no further chain");
-        assert!(tidy * 10 >= count * 9, "{spelling:?}");
+    for spelling in [Spelling::OwnCommand, Spelling::OneBranch, Spelling::Stated] {
+        for seed in (first_seed()..).take(by_tier(12, 10_000)) {
+            assert_eq!(play(seed, spelling), Ok(true), "seed {seed}, {spelling:?}");
+        }
     }
 }
 
@@ -173,17 +184,18 @@ fn the_oracle_notices_increments_that_veritar_cannot_see() {
 }
 
 #[test]
-fn a_small_increment_with_moved_old_files_keeps_its_full_backup() {
-    let policy = Retention { last: 1, ..Retention::default() };
-    let mut site = Site::new(Spelling::ScriptFile, policy, old_files(20, &mut Random::new(0)));
-    site.back_up(Level::Full).unwrap();
-    site.source.insert("app/journal".to_owned(), site.now - 1);
-    site.status_changes = ["app/f2", "doc/f3", "doc/f5"].map(|path| (path.to_owned(), site.now - 1)).into();
-    site.back_up(Level::Incremental).unwrap();
+fn an_increment_with_all_but_one_file_keeps_its_full_backup() {
+    for spelling in [Spelling::OwnCommand, Spelling::OneBranch, Spelling::Stated] {
+        let policy = Retention { last: 1, ..Retention::default() };
+        let mut site = Site::new(spelling, policy, old_files(20_000, &mut Random::new(0)));
+        site.back_up(Level::Full).unwrap();
+        site.status_changes = site.source.keys().skip(1).map(|path| (path.clone(), site.now - 1)).collect();
+        site.back_up(Level::Incremental).unwrap();
+    }
 }
 
 #[test]
-fn a_wrong_hint_keeps_only_the_last_full_backup() {
+fn a_doubt_stops_all_deletions() {
     let mut random = Random::new(0);
     let mut site =
         Site::new(Spelling::ScriptFile, Retention { last: 2, ..Retention::default() }, old_files(99, &mut random));
@@ -194,7 +206,7 @@ fn a_wrong_hint_keeps_only_the_last_full_backup() {
         site.source.insert(format!("app/later{night}"), site.now - 1);
         site.back_up(Level::Full).unwrap();
     }
-    assert_eq!(Vec::from_iter(site.directory.archives.keys()), ["archive000", "archive019", "archive020"]);
+    assert_eq!(site.directory.archives.len(), 21);
 }
 
 #[test]

@@ -11,9 +11,7 @@ mod stated;
 use std::collections::{BTreeMap, BTreeSet};
 
 use veritar_core::code::{self, Code, Severity};
-use veritar_core::{
-    Finding, Location, base_name_str, counted, escaped_message, escaped_short, human_bytes, shell_quoted,
-};
+use veritar_core::{Finding, Location, base_name_str, counted, escaped_short, human_bytes, shell_quoted};
 use veritar_history::document::ArchiveRecord;
 use veritar_history::{AgeLimit, CLOCK_TOLERANCE, ChainLink, MaxAge, Schedule, SeriesPosition, SeriesTable};
 
@@ -29,7 +27,8 @@ use crate::observations::Observations;
 use crate::options::AuditOptions;
 use crate::readiness::Readiness;
 use crate::readiness::{MAX_REPEATED, repeated};
-use crate::record::{asks_for_chain, unchecked_writer_warning};
+use crate::record::asks_for_chain;
+use crate::run_warnings::run_warnings;
 
 /// The newest archive, and the archives that it builds on, were read completely and have no damage.
 struct Intact;
@@ -91,9 +90,7 @@ pub(super) fn check_series(
     if let Some((loss, last)) = mounts::emptied_directory(&chain, records, censuses, &choices).zip(chain.last()) {
         checks.add(loss.finding(&last.name(), group.series_name()).with_severity(Severity::Error));
     }
-    if let Some(warning) = chain.iter().find_map(|link| unchecked_writer_warning(checks.record(link)?, records)) {
-        checks.add(warning);
-    }
+    checks.repeat_run_warnings(&chain, records);
     checks.suggest_increments();
     if evidence.is_some() {
         let findings = [frozen::check(&backups, records, censuses), lost_files::ordinary(&compared, details, &losses)];
@@ -237,7 +234,6 @@ impl<'a> Checks<'a> {
         self.report_older_failures(position);
         self.check_rehearsals(newest);
         self.report_other_machine(newest);
-        self.report_changed_files(newest);
 
         if recent.is_some() {
             self.report_missed();
@@ -441,11 +437,17 @@ impl<'a> Checks<'a> {
         }
     }
 
-    fn report_changed_files(&mut self, newest: &Backup) {
-        let receipt = self.record(newest).and_then(|record| record.receipt.as_ref());
-        if let Some(files) = receipt.map(|receipt| &receipt.changed_files).filter(|files| !files.is_empty()) {
-            let message = format!("{} changed while {} was made", escaped_message(&files.join(", ")), newest.name());
-            self.add(finding(&code::AUDIT_CHANGED_FILE, message));
+    /// Each kind of warning is repeated for one link. A file that changed during one link is also in the next.
+    fn repeat_run_warnings(&mut self, chain: &[&Backup], records: &[ArchiveRecord]) {
+        let mut repeated = Vec::new();
+        for link in chain.iter().rev() {
+            let mut warnings = self.record(link).map(|record| run_warnings(record, records)).unwrap_or_default();
+            warnings.retain(|warning| !repeated.contains(&warning.code));
+            repeated.push(&code::AUDIT_CHANGED_FILE);
+            for warning in warnings {
+                repeated.push(warning.code);
+                self.add(warning);
+            }
         }
     }
 

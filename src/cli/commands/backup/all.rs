@@ -282,7 +282,11 @@ fn preview(backups: Vec<PlannedBackup>, keep_going: bool, signals: &Signals) -> 
 fn read_plan(args: &AllArgs, text: &str, config: &Config) -> Result<Vec<PlanEntry>, CliError> {
     let path = escaped_path(&args.plan);
     let invalid = |reason: String| CliError::Usage(format!("invalid plan {path}: {reason}"));
-    let mut tables: Table = toml::from_str(text).map_err(|error| invalid(format!("not TOML: {error}")))?;
+    // The error itself would quote the line, which may have a password.
+    let mut tables: Table = toml::from_str(text).map_err(|error| {
+        let before = error.span().and_then(|span| text.get(..span.start)).unwrap_or_default();
+        invalid(format!("not TOML: {} (line {})", error.message(), before.matches('\n').count() + 1))
+    })?;
     let common = match tables.remove(COMMON_TABLE) {
         None => Table::new(),
         Some(Value::Table(common)) => common,

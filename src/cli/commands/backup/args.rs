@@ -256,6 +256,14 @@ pub(super) enum Seipd {
 }
 
 impl ProductCommand {
+    /// Returns the level that the user has stated.
+    pub(super) fn level(&self) -> Option<veritar_history::Level> {
+        match self {
+            Self::Command(args) => args.level(),
+            _ => None,
+        }
+    }
+
     /// Returns the name of the product, as receipts spell it.
     pub(super) fn product_name(&self) -> &'static str {
         match self {

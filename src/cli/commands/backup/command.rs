@@ -7,6 +7,7 @@ use std::time::Duration;
 use clap::{Arg, Args as ClapArgs};
 use veritar_backup::{BackupOptions, Command, CommandBackup, CommandOptions, Product};
 use veritar_core::code::{self, Severity};
+use veritar_history::Level;
 use veritar_rule::{ARCHIVE_ONLY, RuleSelection, find_built_in};
 
 use super::args::CommonArgs;
@@ -54,6 +55,14 @@ pub(super) struct CommandArgs {
     #[arg(long, value_name = "SUFFIX")]
     #[arg(hide_short_help = true)]
     suffix: Option<String>,
+    /// State whether the backup is full or incremental
+    ///
+    /// A backup is full unless this option, tar's --newer or tar's snapshot file say otherwise. Retention keeps all
+    /// archives that an increment needs, back to the last full backup. If a script makes both kinds, call it from two
+    /// backups with the same --name. `full` never overrules --newer or a snapshot file.
+    #[arg(long, value_name = "LEVEL")]
+    #[arg(hide_short_help = true)]
+    level: Option<StatedLevel>,
     /// File to pass to the command on standard input
     ///
     /// Use it to give the command a passphrase, for example.
@@ -77,7 +86,20 @@ pub(super) struct CommandArgs {
     command: Vec<OsString>,
 }
 
+#[derive(Debug, Clone, Copy, clap::ValueEnum)]
+enum StatedLevel {
+    Full,
+    Incremental,
+}
+
 impl CommandArgs {
+    pub(super) fn level(&self) -> Option<Level> {
+        self.level.map(|level| match level {
+            StatedLevel::Full => Level::Full,
+            StatedLevel::Incremental => Level::Incremental,
+        })
+    }
+
     /// Turns `--archive-name` into `--name`. For other products the option names one archive, but here it is required
     /// and names the series.
     pub(super) fn name(option: Arg) -> Arg {
@@ -134,7 +156,7 @@ fn parse_without_shell(text: &str) -> Result<Command, CliError> {
     match command.args.iter().find(is_operator) {
         None => Ok(command),
         Some(word) => Err(CliError::Usage(format!(
-            "{text:?} is not run by a shell, so it cannot contain {}; use `bash -c 'set -o pipefail; …'`, \
+            "the command of --run is not run by a shell, so it cannot contain {}; use `bash -c 'set -o pipefail; …'`, \
              or compress the output with --compress",
             word.display()
         ))),
@@ -152,7 +174,9 @@ pub(super) fn adapt(options: &mut BackupOptions) {
         verify.selection = RuleSelection::AutoOrLast;
     }
     if verify.severities.get(&code::TAR_NO_FILES).is_none() {
+        // An increment has no files after a day without changes.
+        let severity = if options.level == Some(Level::Incremental) { Severity::Info } else { Severity::Error };
         // This cannot fail, because the severity of this code is not locked.
-        let _ = verify.severities.set(&code::TAR_NO_FILES, Severity::Error);
+        let _ = verify.severities.set(&code::TAR_NO_FILES, severity);
     }
 }

@@ -177,6 +177,7 @@ impl PreparedBackup {
         };
         let mut options = backup_options(common, product.name(), &secrets)?;
         let mut warnings = Vec::new();
+        options.level = command.level();
         if let ProductCommand::Command(_) | ProductCommand::Files(_) = command {
             command::adapt(&mut options);
         } else if options.name.take_if(|name| name.is_empty()).is_some() {
@@ -344,6 +345,7 @@ fn backup_options(common: &CommonArgs, product: &str, secrets: &BackupSecrets) -
     }
 
     Ok(BackupOptions {
+        level: None,
         target: common.to.clone(),
         required_mount: common.require_mount.clone(),
         lock_timeout: Duration::from_secs(common.retry_lock.into()),
@@ -413,7 +415,7 @@ fn parse_command(option: &str, text: &str) -> Result<Command, CliError> {
     let words = shlex::split(text).unwrap_or_default();
     let Some((program, arguments)) = words.split_first() else {
         return Err(CliError::Usage(format!(
-            "invalid value {text:?} for {option}; give a program with arguments, and close all quotes"
+            "invalid value for {option}; give a program with arguments, and close all quotes"
         )));
     };
     Ok(Command::new(program).args(arguments))

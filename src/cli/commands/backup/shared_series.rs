@@ -5,6 +5,7 @@ use std::path::PathBuf;
 
 use toml::Table;
 use veritar_core::{escaped_message, escaped_path, hex};
+use veritar_history::Level;
 
 use super::args::ProductCommand;
 
@@ -51,7 +52,10 @@ fn shared_series(entries: &[PlanEntry], keys: &[Option<SeriesKey<'_>>], position
     let mut has_earlier_entry = false;
     let mut is_title_shared = false;
     for (other_position, (other, other_key)) in entries.iter().zip(keys).enumerate() {
-        if other_position != position && other_key.as_ref() == Some(key) {
+        // Increments belong to the full backups of their series.
+        let levels = [entry, other].map(|entry| entry.command.level());
+        let is_one_job = levels.contains(&Some(Level::Incremental));
+        if other_position != position && other_key.as_ref() == Some(key) && !is_one_job {
             is_shared = true;
             has_earlier_entry |= other_position < position;
             is_title_shared |= other.title() == entry.title();

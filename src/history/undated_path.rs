@@ -8,10 +8,14 @@ const MIN_DATE_DIGITS: usize = 6;
 /// The path of a member without its date and time. `db1-2030-01-04.Friday.sql` and `db1-2030-01-05.Saturday.sql` have
 /// the same undated path, but `db2-2030-01-04.Friday.sql` has another.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
-pub(super) struct UndatedPath(Vec<u8>);
+pub(crate) struct UndatedPath(Vec<u8>);
 
 impl UndatedPath {
-    pub(super) fn of(path: &[u8]) -> Self {
+    pub(crate) fn as_bytes(&self) -> &[u8] {
+        &self.0
+    }
+
+    pub(crate) fn of(path: &[u8]) -> Self {
         let words = || path.chunk_by(|left, right| left.is_ascii_alphanumeric() == right.is_ascii_alphanumeric());
         let digits = path.iter().filter(|byte| byte.is_ascii_digit()).count();
         let has_date = digits >= MIN_DATE_DIGITS || words().any(is_english_weekday);

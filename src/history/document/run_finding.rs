@@ -1,0 +1,148 @@
+//! The findings about a backup run, as opposed to those about its archive. None of them rejects the archive.
+//!
+//! The doc comments of the types that derive `JsonSchema` become the descriptions in the published schemas.
+
+use schemars::JsonSchema;
+use serde::{Deserialize, Serialize};
+
+use super::Receipt;
+
+const LOGGED_ERRORS: &str = "the command succeeded but logged ";
+const SEE_LOG: &str = "; see `ran` in the receipt";
+const BACKGROUND_PROCESS: &str = "background process";
+
+/// A longer word in a log is an identifier.
+const MAX_WORD_BYTES: usize = 20;
+
+/// The kind of a finding about a run.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize, JsonSchema)]
+pub enum RunCode {
+    /// The archive is intact, but the program may not have written all data.
+    #[serde(rename = "run/may-be-incomplete")]
+    MayBeIncomplete,
+    /// The archive may have a mixture of the old and the new content of a file.
+    #[serde(rename = "run/file-changed")]
+    FileChanged,
+    /// A file or one of its attributes was not stored.
+    #[serde(rename = "run/file-skipped")]
+    FileSkipped,
+    /// The comparison with earlier backups, or their deletion, needs attention.
+    #[serde(rename = "run/retention")]
+    Retention,
+    /// Anything else.
+    #[serde(rename = "run/advice", other)]
+    Advice,
+}
+
+/// A warning or a note about a run. It is new unless the last good backup had one with the same code and subject.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+pub struct RunFinding {
+    /// Its kind.
+    pub code: RunCode,
+    /// What it is about, such as a file. Without this field, the message is the subject.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    subject: Option<String>,
+    /// The text for the user.
+    pub message: String,
+    /// Whether it needs no attention.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not", rename = "note")]
+    pub is_note: bool,
+}
+
+impl RunFinding {
+    /// Creates a warning whose message may vary from run to run.
+    pub fn new(code: RunCode, subject: impl Into<String>, message: String) -> Self {
+        Self { code, subject: Some(subject.into()), message, is_note: false }
+    }
+
+    /// Creates a warning about the earlier backups.
+    pub fn retention(message: String) -> Self {
+        Self { code: RunCode::Retention, subject: None, message, is_note: false }
+    }
+
+    /// Warns that a process with an unknown exit code had the output open.
+    pub fn unchecked_writer(message: &str) -> Self {
+        Self::new(RunCode::MayBeIncomplete, BACKGROUND_PROCESS, message.to_owned())
+    }
+
+    /// Warns that a program has logged `count` errors like the one in `line`.
+    pub fn logged_error(line: &str, count: usize) -> Self {
+        let errors = if count == 1 { "1 error".to_owned() } else { format!("{count} errors, of which the last is") };
+        let message = format!("{LOGGED_ERRORS}{errors}: {line}{SEE_LOG}");
+        Self::new(RunCode::MayBeIncomplete, Self::kind_of_error(line), message)
+    }
+
+    /// Returns the words of a logged error that stay the same from night to night.
+    pub fn kind_of_error(line: &str) -> String {
+        let words = line.split(|character: char| !character.is_alphanumeric() && character != '-');
+        let is_stable = |word: &&str| (1..=MAX_WORD_BYTES).contains(&word.len()) && !word.contains(char::is_numeric);
+        words.filter(is_stable).collect::<Vec<_>>().join(" ")
+    }
+
+    /// Returns what the finding is about.
+    pub fn subject(&self) -> &str {
+        self.subject.as_ref().unwrap_or(&self.message)
+    }
+
+    /// Whether `other` has the same code and subject.
+    pub fn repeats(&self, other: &Self) -> bool {
+        (self.code, self.subject()) == (other.code, other.subject())
+    }
+
+    /// Whether it comes from [`Self::unchecked_writer`].
+    pub fn is_about_unchecked_writer(&self) -> bool {
+        (self.code, self.subject()) == (RunCode::MayBeIncomplete, BACKGROUND_PROCESS)
+    }
+
+    /// Whether anyone who restores the archive should know it.
+    pub fn is_about_data(&self) -> bool {
+        matches!(self.code, RunCode::MayBeIncomplete | RunCode::FileChanged) && !self.is_note
+    }
+}
+
+impl From<String> for RunFinding {
+    fn from(message: String) -> Self {
+        Self { code: RunCode::Advice, subject: None, message, is_note: false }
+    }
+}
+
+impl Receipt {
+    /// Adds a finding, unless it is there already. A plain text is advice.
+    pub fn add_warning(&mut self, finding: impl Into<RunFinding>) {
+        let finding = finding.into();
+        if self.run_findings.contains(&finding) {
+            return;
+        }
+        if !finding.is_note {
+            self.warnings.push(finding.message.clone());
+        }
+        self.run_findings.push(finding);
+    }
+
+    /// Returns the findings that are [about the data](RunFinding::is_about_data).
+    pub fn data_findings(&self) -> Vec<RunFinding> {
+        let mut findings =
+            if self.run_findings.is_empty() { self.legacy_findings() } else { self.run_findings.clone() };
+        findings.retain(RunFinding::is_about_data);
+        findings
+    }
+
+    /// Derives the findings about the data from the fields that earlier releases wrote.
+    fn legacy_findings(&self) -> Vec<RunFinding> {
+        let mut findings = Vec::new();
+        if self.has_unchecked_writer() {
+            findings.push(RunFinding::unchecked_writer("the command left a background process"));
+        }
+        for file in &self.changed_files {
+            findings.push(RunFinding::new(RunCode::FileChanged, file, format!("{file} changed while it was read")));
+        }
+        for warning in &self.warnings {
+            let logged = warning.strip_prefix(LOGGED_ERRORS).and_then(|rest| rest.strip_suffix(SEE_LOG));
+            if let Some((_, line)) = logged.and_then(|logged| logged.split_once(": ")) {
+                let subject = RunFinding::kind_of_error(line);
+                findings.push(RunFinding::new(RunCode::MayBeIncomplete, subject, warning.clone()));
+            }
+        }
+        findings
+    }
+}
