@@ -149,7 +149,7 @@ fn a_plan_states_the_level() {
         format!("[[command]]\nname = 'app'\nsuffix = 'tar'\nlevel = '{level}'\nrun = 'tar -c {path}'\n")
     };
     site.write("plan.toml", [common, &entry("full", "app"), &entry("incremental", "app/env")].concat().as_bytes());
-    assert_eq!(run(&site, "for n in 1 2; do veritar backup all plan.toml -q 2>&1; done"), "");
+    assert_eq!(run(&site, "for n in 1 2; do veritar backup all --plan plan.toml -q 2>&1; done"), "");
     assert_eq!(run(&site, "archives").lines().count(), 2);
     assert_steps_restore_the_source(&site);
 }
@@ -357,4 +357,14 @@ fn a_truncated_newest_archive_fails_status_and_prune() {
     run(&site, "truncate -s 512 $(archives | tail -1)");
     assert_eq!((site.run("veritar status -q b").0, site.run("veritar prune b --keep-last 1").0), (1, 1));
     run(&site, "night -- tar -c app; veritar status -q b");
+}
+
+#[test]
+fn a_new_exclusion_beside_newer_asks_for_a_confirmation() {
+    let site = old_site();
+    let night = format!("rm -f stamp; night -q -- sh -c '{}'", EITHER_LEVEL.replace("tar -c", "tar -X excluded -c"));
+    let output = run(&site, &format!("touch excluded; {night}; echo page1 > excluded; {night}"));
+    let confirm = output.split('`').find(|text| text.contains("--full")).unwrap();
+    assert!(!run(&site, confirm).contains("--full"));
+    assert_eq!((run(&site, &night).as_str(), run(&site, "archives").lines().count()), ("", 1));
 }

@@ -233,7 +233,7 @@ fn a_larger_archive_stays_until_a_newer_one_holds_half_as_much() {
     assert!(warning.contains("/a4 is kept") && warning.contains("contain less than half as much"), "{warning}");
     // A new archive holds enough.
     series.add("a7", 7, START + 7 * DAY);
-    let sizes = |name: &str| Some(if name <= "a4" { 1000 } else { 500 });
+    let sizes = |name: &str| if name == "a7" { Some(501) } else { sizes(name) };
     assert_eq!(series.delete_expired(retention, sizes), ["a4", "a5"]);
 }
 

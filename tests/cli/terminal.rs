@@ -67,7 +67,7 @@ fn audit_wraps_prose_but_no_command() {
 }
 
 #[test]
-fn a_command_in_the_progress_of_a_backup_is_not_wrapped() {
+fn the_progress_of_a_backup_names_only_the_program() {
     if !program("script") {
         return;
     }
@@ -75,7 +75,7 @@ fn a_command_in_the_progress_of_a_backup_is_not_wrapped() {
     let shell = Shell::new("mkdir data to; seq 1000 > data/file");
     let screen =
         screen(&shell, 60, &format!("veritar backup command --to to --name app --unencrypted -v --run '{command}'"));
-    assert!(screen.lines().next().is_some_and(|line| line.contains(command)), "{screen}");
+    assert!(screen.contains("command: tar") && !screen.contains("--numeric-owner"), "{screen}");
 }
 
 #[test]

@@ -37,6 +37,8 @@ pub(crate) struct Backup {
     /// The part of that size that is in caches, logs, sessions and queues.
     volatile_bytes: Option<u64>,
     pub(crate) is_incremental: bool,
+    /// Whether it is an intact increment without members, which a restore skips.
+    pub(super) is_empty_increment: bool,
     /// Whether it counts as a full backup, but has the content of an increment.
     pub(super) has_only_new_files: bool,
     /// Whether the next backup is the same file of the same run, under another name.
@@ -211,6 +213,7 @@ impl Backup {
             time: member.dated.time,
             bytes,
             is_incremental: extent == Extent::Incremental,
+            is_empty_increment: record.is_some_and(|record| record.entries == 0 && is_empty_increment(record)),
             has_only_new_files: extent == Extent::OnlyNewFiles,
             is_copy: false,
             is_deleted: record.is_some_and(|record| record.is_deleted),
@@ -285,7 +288,8 @@ fn has_only_directories(record: &ArchiveRecord) -> bool {
 fn is_empty_increment(record: &ArchiveRecord) -> bool {
     let chain = record.receipt.as_ref().and_then(|receipt| receipt.chain.as_ref());
     let mut errors = record.findings.iter().filter(|finding| finding.severity == Severity::Error).peekable();
-    let is_about_emptiness = |error: &Finding| [code::TAR_NO_MEMBERS.id, code::TAR_NO_FILES.id].contains(&&*error.code);
+    let codes = [code::TAR_NO_MEMBERS.id, code::TAR_NO_FILES.id, code::RULE_ENTRIES.id];
+    let is_about_emptiness = |error: &Finding| codes.contains(&&*error.code);
     chain.is_some_and(|chain| chain.is_incremental) && errors.peek().is_some() && errors.all(is_about_emptiness)
 }
 

@@ -36,7 +36,8 @@ impl Series {
 
         let options = &options.repeated;
         let chain = self.best_chain();
-        let archives: Vec<&ArchiveRecord> = chain.iter().filter_map(|backup| records.get(backup.record?)).collect();
+        let with_members = chain.iter().filter(|link| !link.is_empty_increment);
+        let archives: Vec<&ArchiveRecord> = with_members.filter_map(|link| records.get(link.record?)).collect();
         let mut steps = SeriesRestore { archives: &archives, label: &self.label, options }.steps(names);
         if chain.first().is_some_and(|first| first.is_incremental)
             && let Some(extraction) = steps.first_mut()

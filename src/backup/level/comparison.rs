@@ -62,6 +62,12 @@ fn explain(
     reason
 }
 
+/// Whether the new archive repeats most files of the last full backup.
+pub(super) fn resembles_full_backup(evidence: &LevelEvidence<'_>, earlier: &EarlierBackups<'_>) -> bool {
+    let sample = earlier.last_full().and_then(|full| sample_of(full, earlier));
+    evidence.files.zip(sample).is_some_and(|(files, sample)| files.repeats_most_of(&sample))
+}
+
 /// Returns the place of an archive in a chain that nobody has stated, if it or an earlier one has raised a doubt.
 pub(super) fn possible_position(
     receipt: &Receipt,

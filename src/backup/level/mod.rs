@@ -20,7 +20,7 @@ use veritar_core::code;
 use veritar_history::document::{ChainPosition, Receipt};
 use veritar_history::{ArchivedFiles, ChainLink, Facts, InnerSnapshotArchive, Level, MemberHashes, SnapshotArchive};
 
-use comparison::{compare_with_chain, possible_position};
+use comparison::{compare_with_chain, possible_position, resembles_full_backup};
 
 /// A script normally touches the file for `tar --newer` this soon after its backup.
 const PROMPT_TOUCH: SignedDuration = SignedDuration::from_secs(2);
@@ -85,6 +85,8 @@ pub struct LevelResult {
     pub may_omit_unlisted_files: bool,
     /// Whether it counts as an increment only because its files could not be compared with the source.
     pub is_unproved: bool,
+    /// Whether it counts as an increment, but may be a full backup with a new exclusion. This only leads to advice.
+    pub may_exclude_files: bool,
 }
 
 /// Whether the run after `previous` may change tar's snapshot file.
@@ -140,7 +142,10 @@ pub fn record_level(receipt: &mut Receipt, evidence: &LevelEvidence<'_>, earlier
     // A job whose full backups have a command of their own needs no comparison.
     let has_plain_full_backup = earlier.last_full().is_some_and(|full| full.chain.is_none());
     let is_unproved = comparison == Some(MissingFiles::Unexplained) && !has_plain_full_backup;
-    LevelResult { may_omit_unlisted_files: !has_all_unlisted_files, is_unproved }
+    let may_exclude_files = comparison == Some(MissingFiles::LeftOut)
+        && !evidence.always_uses_newer
+        && resembles_full_backup(evidence, earlier);
+    LevelResult { may_omit_unlisted_files: !has_all_unlisted_files, is_unproved, may_exclude_files }
 }
 
 /// Records whether the files of a backup cast doubt on its being full. With `--level full`, one confirmation lasts.

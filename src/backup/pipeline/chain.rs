@@ -2,10 +2,10 @@
 
 use jiff::{SignedDuration, Timestamp};
 use veritar_core::code::{self, Severity};
-use veritar_core::{Container, Finding, counted_as, escaped_short, shell_quoted};
+use veritar_core::{Container, counted_as, escaped_short, shell_quoted};
 use veritar_history::document::{ChainPosition, Receipt, RunCode, RunFinding};
 use veritar_history::{ArchivedFiles, Level, MemberHashes};
-use veritar_verify::{Verdict, Verification};
+use veritar_verify::Verification;
 
 use super::BackupOptions;
 use super::snapshot::SnapshotFile;
@@ -21,7 +21,8 @@ const MAX_USUAL_CHAIN: SignedDuration = SignedDuration::from_hours(35 * 24);
 const START_CHAIN: &str = "delete tar's snapshot file, or run the backup once without --newer or --level incremental";
 
 /// The advice for a script that makes both kinds of backups.
-const STATE_LEVEL: &str = "use two calls with one --name, one with `--level full` and one with `--level incremental`";
+const STATE_LEVEL: &str =
+    "use two calls with one --name, first one with `--level full` and then one with `--level incremental`";
 
 /// The state of an incremental job before its command runs.
 pub(super) struct ChainWatch {
@@ -146,6 +147,12 @@ impl ChainWatch {
                  the second; {confirmation}"
             );
             receipt.add_warning(RunFinding::new(RunCode::Retention, "--newer", message));
+        } else if level.may_exclude_files && self.has_retention {
+            let message = format!(
+                "this archive has most old files, but counts as an increment, because it lacks some that still exist; \
+                 that is right after chmod or chown, and wrong after a new exclusion; {confirmation}"
+            );
+            receipt.add_warning(RunFinding::new(RunCode::Retention, "exclusion", message));
         } else if self.stated == Some(Level::Full) && receipt.is_incremental() {
             receipt.add_warning(RunFinding::retention("despite --level full, tar has written an increment".to_owned()));
         }
@@ -153,12 +160,14 @@ impl ChainWatch {
     }
 
     /// Lets a stated increment pass without members, because that is how tar records a day without changes.
-    pub(super) fn accept_empty_increment(&self, outcome: &mut Verification) {
-        let is_about_emptiness = |finding: &Finding| *finding.code == code::TAR_NO_MEMBERS;
-        let mut problems = outcome.findings.iter().filter(|finding| finding.severity > Severity::Info).peekable();
-        if self.stated == Some(Level::Incremental) && problems.peek().is_some() && problems.all(is_about_emptiness) {
-            outcome.findings.retain(|finding| !is_about_emptiness(finding));
-            outcome.verdict = Verdict::Pass;
+    pub(super) fn excuse_unchanged_files(&self, verified: &mut Verification) {
+        if self.stated != Some(Level::Incremental) {
+            return;
+        }
+        for finding in &mut verified.outcome.findings {
+            if [&code::TAR_NO_MEMBERS, &code::RULE_ENTRIES].contains(&finding.code) {
+                finding.severity = Severity::Info;
+            }
         }
     }
 

@@ -292,7 +292,7 @@ fn run(
     let mut secrets = WatchedSecrets { provider: secrets, used: Vec::new() };
     let mut streamed = stream(&stream_options, writer, &mut secrets, |out| product.write_archive(context, out));
     if let (Ok(_), Ok(outcome)) = (&streamed.archive, &mut streamed.outcome) {
-        chain.accept_empty_increment(outcome);
+        chain.excuse_unchanged_files(outcome);
         outcome.verdict = own_rules::verdict_for_publishing(outcome, &verify);
         own_rules::warn_about_unused_rules(outcome, &verify, &mut result.receipt);
     }

@@ -87,8 +87,8 @@ pub(super) fn prepare(
 
     // Files that veritar packs without running a command cannot be an increment.
     let may_get_tar = inspection.source.is_known() || inspection.facts.iter().any(|(name, _)| *name == "path");
-    let mut survey =
-        BackupSurvey { paths_since: may_get_tar.then(|| start_on_disk(receipt)), ..BackupSurvey::default() };
+    let command_start = if inspection.source.is_known() { start_on_disk(receipt) } else { i64::MAX };
+    let mut survey = BackupSurvey { paths_since: may_get_tar.then_some(command_start), ..BackupSurvey::default() };
     if verify.previous_bytes.is_none()
         && let Some(previous) = latest_comparable(receipt, series, pruner)
     {

@@ -49,6 +49,8 @@ impl ArchiveDecisions {
         receipt.add_fact(Receipt::CONFIRMED_FACT, "full".to_owned());
         receipt.possible_chain = None;
         receipt.facts.remove(Receipt::RETENTION_FACT);
+        let answered = format!("--full {}", shell_quoted(&receipt.archive));
+        receipt.new_warnings.retain(|warning| !warning.contains(&answered));
         if receipt.may_be_incremental() {
             let ChainPosition { snapshot, unlisted_files, .. } = receipt.chain.take().unwrap_or_default();
             receipt.chain = Some(ChainPosition { snapshot, unlisted_files, ..ChainPosition::default() });

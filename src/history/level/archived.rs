@@ -188,6 +188,12 @@ impl ArchivedFiles {
         }
     }
 
+    /// Whether most files of an `earlier` sample are here unchanged.
+    pub fn repeats_most_of(&self, earlier: &PathSample) -> bool {
+        let unchanged = earlier.paths().filter(|file| self.sample.version_of(*file) == Some(*file));
+        unchanged.count() * 2 > earlier.paths().len()
+    }
+
     /// A cleared cache says nothing about the level, unless the backup has nothing else.
     fn missing_files(&self, earlier: &PathSample) -> impl Iterator<Item = SampledPath> {
         let has_only_volatile_files = earlier.paths().all(|file| file.is_volatile);

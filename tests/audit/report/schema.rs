@@ -359,9 +359,18 @@ fn receipts_have_all_fields_of_their_schema() {
     let stored: Value = serde_json::from_slice(&stored).unwrap();
     assert_eq!(validate(&schema, &stored, &schema), None);
     let keys = |value: &Value| value.as_object().unwrap().keys().cloned().collect::<BTreeSet<_>>();
-    let missing =
-        ["chain", "changed_files", "job", "kept_beyond_policy", "paths", "plan_entry", "possible_chain", "scope"]
-            .map(str::to_owned);
+    let missing = [
+        "chain",
+        "changed_files",
+        "job",
+        "kept_beyond_policy",
+        "paths",
+        "plan_entry",
+        "possible_chain",
+        "run_findings",
+        "scope",
+    ]
+    .map(str::to_owned);
     assert_eq!(&keys(&schema["properties"]) - &keys(&stored), BTreeSet::from(missing));
     // Receipts of the first release lack some.
     let required = schema["required"].as_array().unwrap().iter().map(|key| key.as_str().unwrap().to_owned());

@@ -8,7 +8,9 @@ use serde::de::DeserializeOwned;
 use serde_json::{Value, json};
 use support::shell::Shell;
 use support::{program, root};
-use veritar_history::document::{Acceptance, ArchiveRecord, RECEIPT_SUFFIX, Receipt, SeriesDecisions};
+use veritar_history::document::{
+    Acceptance, ArchiveDecisions, ArchiveRecord, RECEIPT_SUFFIX, Receipt, SeriesDecisions,
+};
 
 /// Reads `stored` as a `T`, and checks that writing it again keeps every value. It may gain fields.
 fn assert_is_kept<T: DeserializeOwned + Serialize>(stored: &Value, path: &str) {
@@ -58,11 +60,14 @@ fn every_stored_field_is_read() {
         } else if path.ends_with(SeriesDecisions::ACCEPTANCES_FILE) {
             assert_is_kept::<BTreeMap<String, Acceptance>>(&stored, path);
             "acceptances"
+        } else if path.ends_with(ArchiveDecisions::FILE) {
+            assert_is_kept::<ArchiveDecisions>(&stored, path);
+            "decisions on archives"
         } else {
             assert_is_kept::<ArchiveRecord>(&stored["archive"], path);
             "results"
         };
         *counts.entry(kind).or_default() += 1;
     }
-    assert_eq!(counts.len(), 4, "{counts:?}");
+    assert_eq!(counts.len(), 5, "{counts:?}");
 }
