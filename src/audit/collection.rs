@@ -20,11 +20,11 @@ use crate::observations::{Observations, SkippedFile};
 use crate::options::AuditOptions;
 use crate::ordinary::{AllSeries, ChainSearch, NewestChain, Series, dispensable_records, may_be_backup};
 use crate::packed::{PackedRecord, PackedRecords, summarize};
+use crate::policy::{prepared, raise_severities};
 use crate::receipts::{add_receipts, ended_and_deleted, ended_and_rejected, without_rejected, without_unrestorable};
 use crate::record::add_times;
 use crate::rehearsals::Rehearsals;
 use crate::results::{GoneBackups, Results};
-use crate::verification::doubting_vendor_check;
 
 /// The backups at the paths that the user has named.
 pub struct BackupCollection<'a> {
@@ -119,12 +119,14 @@ impl<'a> BackupCollection<'a> {
 
     /// Adds the record of the archive at this `position` among the found paths.
     pub fn add(&mut self, position: usize, record: ArchiveRecord) {
-        self.verified.insert(position, self.packed.pack(doubting_vendor_check(record)));
+        self.verified.insert(position, self.packed.pack(prepared(record)));
     }
 
     /// Adds a record from a JSON report. If several reports cover an archive, the worst verdict is kept.
     pub fn add_reported(&mut self, record: ArchiveRecord) {
-        let record = doubting_vendor_check(record);
+        let mut record = prepared(record);
+        let options = self.options.for_series(self.options.grouping.tables.of(&record.source));
+        raise_severities(&mut record, &options.severities);
         let rank = |verdict| match verdict {
             Overall::Pass => 0,
             Overall::Inconclusive | Overall::Error => 1,

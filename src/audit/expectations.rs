@@ -13,7 +13,7 @@ use veritar_io::ArchivePath;
 use veritar_report::{ArchiveReport, archive_record};
 use veritar_verify::{Outcome, Verification, VerifyOptions};
 
-use crate::assessment::audit;
+use crate::assessment::{Audit, audit};
 use crate::options::AuditOptions;
 use crate::ordinary::overlap;
 use crate::receipts::{self, SeriesMember, add_receipts};
@@ -77,16 +77,9 @@ impl SeriesExpectations {
     /// Remembers an archive. For the newest of a series, returns what an audit says about the required files.
     fn missing_files(&mut self, path: &ArchivePath, options: &VerifyOptions, verified: &Verification) -> Vec<Finding> {
         let Some(earlier) = self.records.get_mut(self.superseded.get(path).unwrap_or(path)) else { return Vec::new() };
-        let mut without_census = Box::new(verified.clone());
-        without_census.facts.census = None;
-        earlier.push(archive_record(&ArchiveReport::Outcome(without_census), None));
-        let Some(mut records) = self.records.remove(path) else { return Vec::new() };
-
-        add_receipts(&mut records, &[]);
-        let mut auditing = AuditOptions::at(Timestamp::now());
-        auditing.grouping = self.grouping.clone();
-        auditing.severities = options.severities.clone();
-        let audit = audit(&records, &auditing);
+        earlier.push(record_of(verified));
+        let Some(records) = self.records.remove(path) else { return Vec::new() };
+        let audit = audit_records(records, &self.grouping, options);
 
         // A failing archive has its own report, but nothing else would tell that the chain is incomplete.
         let mut codes =
@@ -94,9 +87,7 @@ impl SeriesExpectations {
         if audit.series.listed.iter().any(|series| series.newest().is_some_and(|newest| newest.is_incremental)) {
             codes.insert(code::AUDIT_NEWEST_UNCHECKED.id);
         }
-        let of_series = audit.series.listed.into_iter().flat_map(|series| series.findings);
-        let findings = of_series.chain(audit.sets.into_iter().flat_map(|set| set.findings));
-        findings.filter(|finding| codes.contains(finding.code.id)).collect()
+        findings_of(audit).filter(|finding| codes.contains(finding.code.id)).collect()
     }
 
     /// Adds a finding to `outcome` if the archive is the newest of its series and is too old or has no date.
@@ -150,6 +141,44 @@ impl SeriesExpectations {
         outcome.add_finding(Finding::new(&code::RULE_TOO_OLD, Location::whole(), message), options);
         None
     }
+}
+
+/// Applies `require` in the table of an archive that the user has named, unless the archive is an increment.
+pub fn check_named_archive(
+    path: &ArchivePath,
+    grouping: &Grouping,
+    options: &VerifyOptions,
+    verified: &mut Verification,
+) {
+    let Some(table) = grouping.tables.of(&path.name()).filter(|table| !table.required.is_empty()) else { return };
+    let options = &VerifyOptions { severities: options.severities.with(&table.severities), ..options.clone() };
+    let audit = audit_records(vec![record_of(verified)], grouping, options);
+    for missing in findings_of(audit).filter(|finding| *finding.code == code::RULE_MISSING) {
+        verified.add_finding(missing, options);
+    }
+}
+
+fn record_of(verified: &Verification) -> ArchiveRecord {
+    let mut without_census = Box::new(verified.clone());
+    without_census.facts.census = None;
+    let mut record = archive_record(&ArchiveReport::Outcome(without_census), None);
+    // An audit would repeat these findings.
+    record.verdict = record.verdict_by(|finding| finding.code != code::RULE_MISSING.id);
+    record.findings.retain(|finding| finding.code != code::RULE_MISSING.id);
+    record
+}
+
+fn audit_records(mut records: Vec<ArchiveRecord>, grouping: &Grouping, options: &VerifyOptions) -> Audit {
+    add_receipts(&mut records, &[]);
+    let mut auditing = AuditOptions::at(Timestamp::now());
+    auditing.grouping = grouping.clone();
+    auditing.severities = options.severities.clone();
+    audit(&records, &auditing)
+}
+
+fn findings_of(audit: Audit) -> impl Iterator<Item = Finding> {
+    let of_series = audit.series.listed.into_iter().flat_map(|series| series.findings);
+    of_series.chain(audit.sets.into_iter().flat_map(|set| set.findings))
 }
 
 /// Removes the archive whose age counts from a series that is sorted oldest first.

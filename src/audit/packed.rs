@@ -162,9 +162,11 @@ fn essential_findings(mut findings: Vec<Finding>) -> Vec<Finding> {
     let mut error_codes = BTreeSet::new();
     let mut warning_codes = BTreeSet::new();
     findings.retain(|finding| match finding.severity {
+        // The archives of a chain are compared by the rules that they do not meet.
+        _ if finding.is_about_presence() => true,
         Severity::Error => {
             errors += 1;
-            let is_new_code = error_codes.insert((finding.code.clone(), finding.kind()));
+            let is_new_code = error_codes.insert((finding.code.clone(), finding.kind(), finding.policy));
             errors <= MAX_REPEATED || is_new_code
         }
         Severity::Warning => {

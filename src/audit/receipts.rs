@@ -8,6 +8,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use jiff::Timestamp;
 use serde::de::DeserializeOwned;
 use veritar_core::parent_path_str;
+use veritar_history::cluster::AuditedArchive as _;
 use veritar_history::document::{
     ArchiveDecisions, ArchiveRecord, Jobs, Overall, Receipt, ReceiptSummary, SeriesDecisions, parse_json,
 };
@@ -219,7 +220,7 @@ pub(crate) fn without_unrestorable(mut found: Vec<ArchivePath>, named: &[Archive
     for path in found.iter().filter(|path| !kept.contains(path)) {
         let Some(finished) = sidecar_receipt(path).filter(|receipt| receipt.verdict == Overall::Fail) else { continue };
         candidates.push(path.clone());
-        if finished.report.and_then(|report| flaws(report.archives.first()?)).is_some() {
+        if finished.archive_report().is_some_and(|archive| archive.is_intact() || flaws(archive).is_some()) {
             restorable.insert(path.clone());
         }
     }

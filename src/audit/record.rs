@@ -40,12 +40,6 @@ pub(crate) fn without_secret_names(mut record: ArchiveRecord) -> ArchiveRecord {
     record
 }
 
-/// Whether this is the warning that an increment needs earlier archives. The audit of a series checks the chain itself,
-/// so the warning does not count there, even with `--fail-on warning`.
-pub(crate) fn asks_for_chain(finding: &Finding) -> bool {
-    finding.code == code::TAR_INCREMENTAL.id && finding.severity == Severity::Warning
-}
-
 /// Whether an earlier audit or a recorded digest shows that the archive was damaged after it had been written.
 pub(crate) fn has_decayed(record: &ArchiveRecord) -> bool {
     record.last_intact.is_some() || record.findings.iter().any(|finding| finding.code == code::SOURCE_DIGEST.id)
@@ -75,7 +69,7 @@ pub(crate) fn describe_flaws(record: &ArchiveRecord) -> Option<String> {
 
 /// Returns further sentences that offer a flawed archive in place of an older one that passes.
 pub(crate) fn offer_flawed(record: &ArchiveRecord) -> Option<String> {
-    let options = severity_options(&flaws(record).filter(|codes| !codes.is_empty())?);
+    let options = severity_options(&flaws(record)?);
     Some(format!(
         ". The archive {} is newer, and only flawed: {}. To restore that one, add `{options}`",
         record.source,

@@ -40,7 +40,7 @@ fn last_without<'a>(
     records: &'a [ArchiveRecord],
 ) -> Option<&'a ArchiveRecord> {
     let receipt = record.receipt.as_ref()?;
-    let passed = records.iter().filter(|other| !other.is_deleted && other.verdict == Overall::Pass);
+    let passed = records.iter().filter(|other| !other.is_deleted && other.condition() == Overall::Pass);
     let (alternative, _) = passed
         .filter(|other| other.directory() == record.directory())
         .filter_map(|other| Some((other, other.receipt.as_ref()?)))

@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
-use veritar_history::SeriesTables;
+use veritar_history::{SeriesTable, SeriesTables};
 use veritar_io::ArchivePath;
 use veritar_verify::{RequiredPattern, SurveyRequest, VerifyOptions};
 
@@ -34,6 +34,13 @@ impl StatedChecks {
             }
         }
         Ok(Self { tables: Arc::clone(tables), filters })
+    }
+
+    /// Keeps only the required files.
+    #[must_use]
+    pub fn without_severities(self) -> Self {
+        let tables = self.tables.iter().map(|table| SeriesTable { severities: Vec::new(), ..table.clone() });
+        Self { tables: Arc::new(SeriesTables::new(tables)), ..self }
     }
 
     /// Whether the table of `archive` changes a severity.

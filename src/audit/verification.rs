@@ -2,14 +2,10 @@
 
 use std::time::Duration;
 
-use veritar_core::{Finding, Location, code};
-use veritar_history::cluster::AuditedArchive as _;
 use veritar_history::document::{ArchiveRecord, Overall, Unverified};
 use veritar_io::{ArchivePath, is_in_cold_storage};
 use veritar_report::{ArchiveReport, archive_record};
 use veritar_verify::{Error, SurveyRequest, Verification};
-
-use crate::record::asks_for_chain;
 
 /// Returns the request for the facts that the restore steps need.
 pub fn survey_for_steps() -> SurveyRequest {
@@ -33,29 +29,7 @@ pub fn record_attempt(
         let modified = archive.modified().and_then(|time| time.try_into().ok());
         record = ArchiveRecord { is_cold, modified, bytes: archive.bytes().unwrap_or_default(), ..record };
     }
-    if fails_only_as_increment(&record) {
-        record.verdict = Overall::Pass;
-    }
     (record, report)
-}
-
-/// Whether an archive of a series fails only because `--fail-on warning` has counted that it is an increment.
-fn fails_only_as_increment(record: &ArchiveRecord) -> bool {
-    let has_only_that_warning = record.findings.iter().any(asks_for_chain) && record.problems().all(asks_for_chain);
-    record.verdict == Overall::Fail && has_only_that_warning && record.part().is_none()
-}
-
-/// Makes an archive inconclusive if it has passed only the vendor's check, so that no restore uses it.
-pub(crate) fn doubting_vendor_check(mut record: ArchiveRecord) -> ArchiveRecord {
-    let has_only_vendor_check = record.facts.as_ref().is_some_and(|facts| facts.has_only_vendor_check);
-    if has_only_vendor_check && !record.has_problem(&code::RULES_ONLY_VENDOR_CHECK) {
-        let message = "the archive had only the vendor's check";
-        record.findings.push((&Finding::new(&code::RULES_ONLY_VENDOR_CHECK, Location::whole(), message)).into());
-        if record.verdict == Overall::Pass {
-            record.verdict = Overall::Inconclusive;
-        }
-    }
-    record
 }
 
 /// Whether a later run may get a result for this archive, which could change the verdict of the audit.

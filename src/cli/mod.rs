@@ -29,6 +29,7 @@ use veritar_io::STORE_WARNINGS;
 
 use args::config::{Config, TypedArgs};
 use args::help::with_command_groups;
+use args::typed_options::TypedOptions;
 use args::typing_errors;
 use command_line::{Args, Command, CompleteArgs};
 use commands::{
@@ -61,7 +62,8 @@ pub fn run(arguments: impl IntoIterator<Item = OsString>) -> ExitCode {
     log::start();
     let _ = STORE_WARNINGS.set(output::print_warning);
     let checked = typed.args.command.inputs().check_streams();
-    let result = checked.and_then(|()| with_settings(typed)).and_then(|args| run_command(args, &arguments));
+    let given = typed.options();
+    let result = checked.and_then(|()| with_settings(typed)).and_then(|args| run_command(args, &arguments, &given));
     match result {
         Ok(exit) => exit.into(),
         Err(error) => {
@@ -95,7 +97,7 @@ pub fn command() -> clap::Command {
     command
 }
 
-fn run_command(args: Args, typed: &[OsString]) -> Result<Exit, CliError> {
+fn run_command(args: Args, typed: &[OsString], given: &TypedOptions) -> Result<Exit, CliError> {
     // These commands rely on namespaces, on the table of mounts, or on the identity of the machine.
     let needs_linux =
         matches!(args.command, Command::Backup(_) | Command::Prune(_) | Command::Rehearse(_) | Command::Restore(_));
@@ -107,11 +109,11 @@ fn run_command(args: Args, typed: &[OsString]) -> Result<Exit, CliError> {
 
     let config = args.global.config.as_deref();
     match args.command {
-        Command::Verify(args) => verify::run(&args, typed),
-        Command::Audit(args) => audit::run(&args),
+        Command::Verify(args) => verify::run(&args, typed, given),
+        Command::Audit(args) => audit::run(&args, given),
         Command::Job(args) => job::run(&args),
         Command::Show(args) => show::run(&args),
-        Command::List(args) => list::run(&args),
+        Command::List(args) => list::run(&args, given),
         Command::Cat(args) => cat::run(&args),
         Command::Extract(args) => extract::run(&args, typed),
         Command::Repair(args) => repair::run(&args),

@@ -1700,6 +1700,18 @@ codes! {
         "the backup run warned that data may be missing",
         "The archive is intact, but the product logged an error, was not healthy, or changed while it was backed up.",
         "Read the warning in the receipt, correct its cause, and run the backup again. If it is harmless, add `--severity audit/may-be-incomplete=info`.";
+    AUDIT_RUN_NOT_PASSED = "audit/run-not-passed", Unchecked, Error, Inconclusive,
+        "the check has not passed, although no archive has an error",
+        "Reports for pipelines and monitoring have this finding, so that they agree with the exit code.",
+        "Read the text report. If backups are missing, check that their disk is mounted.";
+    AUDIT_NOT_APPLIED = "audit/not-applied", Unchecked, Error, Inconclusive,
+        "a condition cannot be checked with a saved report",
+        "A report has neither the members nor the signature of its archive, so it is unknown whether the archive meets the condition.",
+        "Audit the archives themselves, or move the option to the command that writes the report.";
+    LOSS_NOT_COMPARED = "loss/not-compared", Unchecked, Error, Inconclusive,
+        "the previous backup could not be read",
+        "veritar cannot tell whether a database, table or directory of the previous backup is gone.",
+        "Give the passphrase or key of that backup too, or its JSON report. To compare only the sizes, add `--severity loss/not-compared=info`.";
     AUDIT_TWO_MACHINES = "audit/two-machines", Late, Warning, Fail,
         "two machines write to a series after one has replaced the other",
         "If the job still runs on the replaced machine, the restore steps may bring back outdated data.",

@@ -51,9 +51,9 @@ pub use census::{
     is_volatile_path, stable_path,
 };
 pub use facts::{
-    ChainLink, DuplicityChain, Facts, FileHashes, INTERLOCK_CONFIG, InnerSnapshotArchive, InnerSnapshotArchives,
-    Listing, ListingReader, LossSigns, Packaging, PackagingLayer, RequiredFiles, RequiredMatches, SnapshotArchive,
-    suggests_data_loss,
+    AgeRule, ChainLink, DuplicityChain, Facts, FileHashes, INTERLOCK_CONFIG, InnerSnapshotArchive,
+    InnerSnapshotArchives, Listing, ListingReader, LossSigns, Packaging, PackagingLayer, RequiredFiles,
+    RequiredMatches, SnapshotArchive, suggests_data_loss,
 };
 pub use fields::Level;
 pub use level::{Absence, ArchivedFiles, DirectoryTime, MemberHashes, PathSample, looks_full};

@@ -9,10 +9,9 @@
 //! The *extraction check* predicts what extracting the archive would do. A *policy* is a key of `[archive]`, such as
 //! `paths`. It sets the severity of that check's findings.
 
-use std::collections::HashSet;
+use std::collections::{BTreeMap, HashSet};
 use std::sync::Arc;
 
-use sha2::{Digest as _, Sha256};
 use veritar_core::code::{self, Code, Severity};
 use veritar_core::{CappedFindings, Finding, Limits, Location, escaped_short, normalized};
 use veritar_probe::{ArchiveFiles, ComparedFault};
@@ -20,7 +19,7 @@ use veritar_probe::{ArchiveFiles, ComparedFault};
 use crate::catalog::{ARCHIVE_ONLY, is_known_product};
 use crate::condition::{Captures, ConditionResult};
 use crate::content_findings::{content_findings, has_damage, is_placeholder};
-use crate::evaluation::{AppliedRuleSet, ArchiveFacts, Coverage, Evaluation};
+use crate::evaluation::{AppliedAgeLimit, AppliedRuleSet, ArchiveFacts, Coverage, Evaluation};
 use crate::evaluator::{Claim, RuleEvaluator};
 use crate::extraction::{FindingGroup, FindingTopic};
 use crate::role::{Candidates, Role};
@@ -88,6 +87,11 @@ impl RuleEvaluator {
 
         let mut evaluation = Evaluation { newest_member: self.newest_member, ..Evaluation::default() };
         conclusion.add_sets_in_use(&in_use, is_only_match, &mut evaluation, &mut findings);
+        for active in &in_use {
+            evaluation.age_limits.extend(active.age_limit(&conclusion.context));
+            evaluation.unlisted_rules.extend(conclusion.unlisted_rules(active, &self.unchanged));
+        }
+        evaluation.age_limits.dedup();
         // This must precede the checks of secondary rule sets and copies, whose findings are not all reported.
         evaluation.has_compared_sidecar_list = conclusion.roots.iter().flatten().any(Roots::has_compared_sidecar_list);
 
@@ -279,6 +283,16 @@ impl Conclusion<'_> {
         }
     }
 
+    /// See [`Evaluation::unlisted_rules`].
+    fn unlisted_rules(&mut self, active: &ActiveSet, unchanged: &BTreeMap<(usize, usize), u64>) -> Vec<String> {
+        let ActiveSet { set, applied, .. } = active;
+        let roots = self.roots.get_mut(applied.set).and_then(Option::as_mut);
+        let Some(state) = roots.and_then(|roots| roots.get_mut(applied.root)) else { return Vec::new() };
+        let count = |rule: usize| state.count(rule) + unchanged.get(&(applied.set, rule)).unwrap_or(&0);
+        let unmet = set.entries().filter(|(index, rule, entry)| rule.is_own && count(*index) < entry.count.min);
+        unmet.map(|(_, rule, _)| format!("{}#{}", set.id(), rule.id)).collect()
+    }
+
     fn unapplied_rules(&self, in_use: &[ActiveSet]) -> Vec<String> {
         let mut unapplied = Vec::new();
         let has_only_own_rules =
@@ -389,6 +403,16 @@ impl Conclusion<'_> {
 }
 
 impl ActiveSet {
+    fn age_limit(&self, context: &ArchiveContext<'_>) -> Option<AppliedAgeLimit> {
+        let rule = self.set.archive.max_age.as_ref()?;
+        Some(AppliedAgeLimit {
+            set: self.set.id.clone(),
+            time: context.time_for(rule, &self.captures)?,
+            max_seconds: rule.seconds,
+            severity: self.set.severity(&code::RULE_TOO_OLD, None, RuleSeverity::Decides(rule.overrides.severity)),
+        })
+    }
+
     /// Returns the coverage lines whose conditions hold.
     fn coverage(&self) -> impl Iterator<Item = Coverage> {
         let rules = self.set.coverage.iter().filter(|rule| rule.when.check(&self.captures) == ConditionResult::Holds);
@@ -407,7 +431,7 @@ impl ActiveSet {
             id: set.id.clone(),
             title: set.title.clone(),
             product: set.product.clone(),
-            sha256: Sha256::digest(set.text()).into(),
+            sha256: set.sha256(),
             root: (set.root.is_some() || !applied.path.is_empty()).then(|| applied.path.clone()),
             captures: captures.values.clone(),
             why: applied.reason.clone(),

@@ -79,6 +79,23 @@ pub struct Evaluation {
     pub skips_product_rules: bool,
     /// Describes the rules that the user may expect, but that did not apply.
     pub unapplied_rules: Vec<String>,
+    /// The `max-age` of each applied rule set, if the time of the backup is known.
+    pub age_limits: Vec<AppliedAgeLimit>,
+    /// The user's rules, as `set#rule`, that lack members even if those count that an increment only lists.
+    pub unlisted_rules: Vec<String>,
+}
+
+/// The `max-age` of a rule set that applies.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct AppliedAgeLimit {
+    /// The identifier of the rule set.
+    pub set: String,
+    /// The time of the backup, in seconds since 1970.
+    pub time: i64,
+    /// The age that it may have.
+    pub max_seconds: i64,
+    /// The severity of a greater age.
+    pub severity: veritar_core::code::Severity,
 }
 
 /// A rule set that applies to the archive.

@@ -112,7 +112,9 @@ pub use catalog::{
 };
 pub use directory::BackupDirectory;
 pub use draft::{Draft, DraftError, DraftInfo, DraftMode, MAX_DRAFT_ARCHIVES, Proposal, expected_minimum};
-pub use evaluation::{AppliedRuleSet, ArchiveFacts, Coverage, CoverageStatus, EndMarker, Evaluation, RuleSelection};
+pub use evaluation::{
+    AppliedAgeLimit, AppliedRuleSet, ArchiveFacts, Coverage, CoverageStatus, EndMarker, Evaluation, RuleSelection,
+};
 pub use evaluator::{Claims, RuleEvaluator};
 pub use extraction::{ExtractionCheck, FindingGroup, FindingTopic, PathWatch};
 pub use named::candidate_rules;

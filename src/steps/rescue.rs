@@ -2,7 +2,7 @@
 
 use veritar_core::code::{self, Code, Severity};
 use veritar_core::{Area, FindingKind, shell_quoted};
-use veritar_history::cluster::{doubts_only_completeness, irregular_end};
+use veritar_history::cluster::{AuditedArchive as _, doubts_only_completeness, irregular_end};
 use veritar_history::document::{ArchiveRecord, Finding, Overall};
 
 use crate::reading::{Reading, UserOptions, without_leading_dash};
@@ -21,13 +21,13 @@ fn errors(archive: &ArchiveRecord) -> impl Iterator<Item = &Finding> {
     archive.problems().filter(|finding| finding.severity == Severity::Error && !doubts_only_completeness(finding))
 }
 
-/// Returns the codes of the errors of an archive that fails, but can be restored because it is only flawed or late.
-/// Returns `None` for any other archive.
+/// Returns the codes of the errors of an archive that does not pass, but can be restored because it is only flawed or
+/// breaks a policy. Returns `None` for any other archive.
 pub fn flaws(archive: &ArchiveRecord) -> Option<Vec<&'static Code>> {
     let may_lack_data = archive.has_problem(&code::REFERENCE_MOSTLY_BROKEN)
         || archive.has_problem(&code::SOURCE_REJECTED)
         || (archive.rules.is_empty() && irregular_end(archive).is_some());
-    if archive.verdict != Overall::Fail || archive.error.is_some() || may_lack_data {
+    if archive.error.is_some() || may_lack_data || !(archive.verdict == Overall::Fail || archive.is_intact()) {
         return None;
     }
     let mut codes = Vec::new();
@@ -36,17 +36,15 @@ pub fn flaws(archive: &ArchiveRecord) -> Option<Vec<&'static Code>> {
         // An unsafe member could harm the machine that restores it.
         let can_be_accepted = !code.is_fixed() && Area::of(code) != Area::Entry;
         // The reports of earlier releases state no kind, and do not say whether most references are broken.
-        if !can_be_accepted || !matches!(error.kind?, FindingKind::Flawed | FindingKind::Late | FindingKind::Advice) {
+        let is_flaw = matches!(error.kind?, FindingKind::Flawed | FindingKind::Late | FindingKind::Advice);
+        if error.is_defect() && !(can_be_accepted && is_flaw) {
             return None;
         }
         if !codes.contains(&code) {
             codes.push(code);
         }
     }
-    // Without errors, the archive fails because of `--fail-on warning`.
-    let is_doubtful =
-        codes.is_empty() && archive.problems().all(|warning| warning.kind.is_none_or(FindingKind::is_about_lost_data));
-    (!is_doubtful).then_some(codes)
+    (!codes.is_empty()).then_some(codes)
 }
 
 /// Returns the options that make these codes warnings.

@@ -12,9 +12,9 @@ use veritar_core::code::{self, Severity};
 use veritar_core::{Area, CappedFindings, Finding, Location, escaped_short, shell_quoted, sort_by_location};
 use veritar_envelope::Format;
 use veritar_history::document::is_generic_rule_set;
-use veritar_history::{ChainLink, Facts};
+use veritar_history::{AgeRule, ChainLink, Facts};
 use veritar_io::ArchivePath;
-use veritar_rule::{ARCHIVE_ONLY, Evaluation, RuleSelection, RuleSet, is_built_in_product};
+use veritar_rule::{ARCHIVE_ONLY, AppliedAgeLimit, Evaluation, RuleSelection, RuleSet, is_built_in_product};
 
 use crate::archive::wrong_suffix;
 use crate::backup_manifest::{ManifestUse, manifest_comparison};
@@ -24,6 +24,7 @@ use crate::facts::packaging;
 use crate::grading::{FaultOrigin, Grading, relevant_rule_findings};
 use crate::options::VerifyOptions;
 use crate::outcome::{MemberCounts, Outcome, Secrets, Verdict, layers};
+use crate::policy::PolicyFindings;
 use crate::records::FolderChecksums;
 use crate::relaxed::RelaxedChecks;
 use crate::result::{Contents, Verification};
@@ -135,6 +136,12 @@ impl ReadArchive {
             let (files, depth) = (verified.inventory.files, self.read_outcome.depth);
             verified.purposes.hollow.report(&verified.databases, files, depth, &mut ungraded);
         }
+        let unlisted_rules =
+            if structure.link == ChainLink::Incremental { &evaluation.unlisted_rules[..] } else { &[] };
+        let policy = PolicyFindings::new(&ungraded, &applied, unlisted_rules, &options.severities);
+        for AppliedAgeLimit { set, time, max_seconds, severity } in evaluation.age_limits.drain(..) {
+            structure.age_rules.push(AgeRule { set, time, max_seconds, severity });
+        }
         let findings = final_findings(ungraded, &grading, &mut relaxed_checks, options);
 
         if let Some(check) = &mut evaluation.vendor_check
@@ -179,6 +186,7 @@ impl ReadArchive {
             survey.add_facts(&mut facts);
         }
         let contents = Contents {
+            policy,
             required_paths,
             vendor_check: evaluation.vendor_check,
             reading_options: None,

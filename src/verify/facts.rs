@@ -149,13 +149,12 @@ impl FactCollector {
         }
     }
 
-    pub(crate) fn add_listing(&mut self, bytes: &[u8], mut survey: Option<&mut Survey>) {
+    /// Calls `add_unchanged` with the directory and the name of each file that is only listed.
+    pub(crate) fn add_listing(&mut self, bytes: &[u8], mut add_unchanged: impl FnMut(&[u8], &[u8])) {
         let directory = self.census.directory().to_vec();
         self.listing.get_or_insert_default().feed(&directory, bytes, |_, name| {
             self.census.add_unchanged(name);
-            if let Some(survey) = &mut survey {
-                survey.add_unchanged(&directory, name);
-            }
+            add_unchanged(&directory, name);
             if let Some(profile) = &mut self.profile {
                 profile.add_unchanged(&directory, name);
             }

@@ -85,6 +85,7 @@ mod reader;
 mod records;
 mod recovery;
 mod registry;
+mod policy;
 mod relaxed;
 mod repair;
 mod result;
@@ -137,6 +138,7 @@ pub use nested::OuterArchive;
 pub use options::{Progress, ReadOptions, VerifyOptions};
 pub use outcome::{Layer, MemberCounts, Outcome, SecretMember, Secrets, Verdict};
 pub use parity::{ParityLayout, Percent, write_parity};
+pub use policy::PolicyFindings;
 pub use reader::{ArchiveReader, walk};
 pub use records::{
     FolderChecksums, RECORD_BYTES, absolute_paths, described_archive, par2_base, resolved_path, sidecar_receipt,

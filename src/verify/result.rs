@@ -31,6 +31,8 @@ pub struct Verification {
 /// What an archive consists of.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct Contents {
+    /// Which findings come from the user's demands.
+    pub policy: crate::policy::PolicyFindings,
     /// How many members had their content checked, or `None` if no member could be read.
     pub counts: Option<ContentCounts>,
     /// The first members that are dumps or databases.

@@ -368,3 +368,12 @@ fn a_new_exclusion_beside_newer_asks_for_a_confirmation() {
     assert!(!run(&site, confirm).contains("--full"));
     assert_eq!((run(&site, &night).as_str(), run(&site, "archives").lines().count()), ("", 1));
 }
+
+#[test]
+fn increments_are_published_despite_strict_options() {
+    let site = site();
+    site.write("own.toml", b"[[entry]]\npath = 'app/env'");
+    run(&site, "for n in 1 2; do night --fail-on warning -- tar -g state -c app; done");
+    let night = "night --rules own.toml --level incremental -- tar -g state -c app";
+    run(&site, &format!("{night}; rm app/env; refused {night}"));
+}

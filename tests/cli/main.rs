@@ -26,6 +26,7 @@ mod many;
 mod names;
 mod needed_digests;
 mod old_archives;
+mod option_laws;
 mod other_checksums;
 mod outputs;
 mod own_rules;

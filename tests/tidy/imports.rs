@@ -33,7 +33,7 @@ const LAYERS: &[(&str, &str, &[&str])] = &[
     (
         "verify/",
         "crate::",
-        &["document", "digest", "compare", "records", "parity", "error", "severity_overrides", "options"],
+        &["document", "digest", "compare", "records", "parity", "error", "severity_overrides", "policy", "options"],
     ),
     (
         "backup/",
@@ -50,6 +50,7 @@ const LAYERS: &[(&str, &str, &[&str])] = &[
             "readiness",
             "alarms",
             "details",
+            "policy",
             "record",
             "run_warnings",
             "receipts",

@@ -22,6 +22,7 @@ use crate::cluster::BackupSet;
 use crate::losses::Censuses;
 use crate::options::AuditOptions;
 use crate::part::{Part, PartStatus};
+use crate::policy::exceeded_age_rules;
 use crate::readiness::Readiness;
 use crate::readiness::{MAX_REPEATED, repeated};
 use crate::record::{DATED_BY_CONTENT, decay_warning, has_decayed};
@@ -376,9 +377,10 @@ impl<'a> SetChecks<'a> {
         let table = self.options.grouping.tables.of(&record.source).filter(|table| !table.is_ignored);
         let first = self.findings.len();
         self.check_age(part, record, table, schedule);
+        self.findings.extend(exceeded_age_rules(record, self.options));
 
         let Some(table) = table else { return };
-        if record.verdict == Overall::Pass {
+        if record.is_intact() {
             self.findings.extend(check_required(table, &name(record), record.facts.as_slice()));
         }
         let severities = self.options.severities.with(&table.severities);

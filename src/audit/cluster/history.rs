@@ -70,7 +70,7 @@ impl<'a> ClusterHistory<'a> {
         let mut archives = archives.to_vec();
         archives.sort_by_key(|index| times.get(index));
         let archives = archives.into_iter().filter_map(|index| Some((index, records.get(index)?)));
-        let (indexes, passed) = archives.filter(|(_, record)| record.verdict == Overall::Pass).unzip();
+        let (indexes, passed) = archives.filter(|(_, record)| record.condition() == Overall::Pass).unzip();
         Self { records, passed, indexes }
     }
 

@@ -14,7 +14,7 @@ use super::grouping::{File, Group, Member};
 use super::levels::{self, Extent};
 use super::links;
 use crate::options::AuditOptions;
-use crate::record::asks_for_chain;
+use crate::policy::problems_of_chain;
 
 /// One run of a backup job.
 #[derive(Debug)]
@@ -23,6 +23,8 @@ pub(crate) struct Backup {
     /// The index of the record, or `None` if the file was not verified.
     pub(crate) record: Option<usize>,
     pub(crate) condition: Condition,
+    /// The first error from policy in the chain that ends with this backup.
+    pub(crate) breach: Option<Breach>,
     /// The kind of the most serious warning about damaged or missing data. The archive can pass all the same.
     pub(crate) doubt: Option<FindingKind>,
     /// Whether it does not pass, but can be restored all the same.
@@ -63,7 +65,15 @@ pub(crate) struct Backup {
     newest_member: Option<Timestamp>,
 }
 
-/// The result of verifying a backup.
+/// An error that only the user's rules or severities cause.
+#[derive(Debug)]
+pub(crate) struct Breach {
+    /// The path of the archive that has it.
+    pub(crate) path: String,
+    pub(crate) error: Finding,
+}
+
+/// The result of verifying a backup, without policy.
 #[derive(Debug, PartialEq, Eq)]
 pub(crate) enum Condition {
     /// The archive was read to its end, and passes in everything except that it may have no rules.
@@ -89,31 +99,28 @@ impl Problem {
 }
 
 impl Condition {
-    fn of(file: File<'_>, fail_on_warning: bool) -> Self {
+    fn of(file: File<'_>) -> Self {
         let problem = |reason: &str| Problem { kind: FindingKind::Damaged, ..Problem::unchecked(reason) };
         if file.is_rejected() {
             let fix = "Run `veritar status` on the directory to see why the backup failed, then run the backup again.";
             return Self::Failed(Problem { fix: Some(fix.to_owned()), ..problem("`veritar backup` has rejected it") });
         }
         match file {
-            File::Verified(_, record) => Self::of_record(record, fail_on_warning),
+            File::Verified(_, record) => Self::of_record(record),
             File::Skipped(file) if file.bytes == 0 => Self::Failed(problem("the file is empty")),
             File::Skipped(_) => Self::Failed(Problem::unchecked("it is neither an archive nor a dump")),
         }
     }
 
-    fn of_record(record: &ArchiveRecord, fail_on_warning: bool) -> Self {
-        if record.verdict == Overall::Pass {
+    fn of_record(record: &ArchiveRecord) -> Self {
+        if record.is_intact() {
             return Self::Intact;
         }
         if let Some(error) = &record.error {
             return Self::Unchecked(Problem::unchecked(error));
         }
 
-        let with_severity = |severity| record.problems().filter(move |finding| finding.severity == severity);
-        let errors = || with_severity(Severity::Error).filter(|finding| !doubts_only_completeness(finding));
-        let warnings = || with_severity(Severity::Warning);
-        let warning = warnings().find(|finding| !asks_for_chain(finding));
+        let defect = record.problems().find(|finding| finding.is_defect() && !doubts_only_completeness(finding));
         let problem = |finding: Option<&Finding>| match finding {
             Some(finding) => Problem {
                 reason: format!("{} ({})", finding.summary(), finding.code),
@@ -123,17 +130,14 @@ impl Condition {
             None => Problem::unchecked("its report gives no reason"),
         };
 
-        if record.verdict == Overall::Fail {
-            let mut problem = problem(errors().next().or(warning).or_else(|| warnings().next()));
+        if record.condition() == Overall::Fail {
+            let mut problem = problem(defect);
             if let Some(advice) = record.findings.iter().find(|finding| finding.code == code::SOURCE_REPAIRABLE.id) {
                 problem.reason = format!("{}; {}", problem.reason, advice.message);
             }
             return Self::Failed(problem);
         }
-        if record.lacks_only_rules() {
-            return if fail_on_warning && warning.is_some() { Self::Failed(problem(warning)) } else { Self::Intact };
-        }
-        match (errors().next(), irregular_end(record)) {
+        match (defect, irregular_end(record)) {
             (None, Some(finding)) => Self::Failed(problem(Some(finding))),
             (error, _) => Self::Unchecked(problem(error)),
         }
@@ -155,10 +159,7 @@ fn bad_members(record: &ArchiveRecord) -> Option<Vec<String>> {
     if record.duplicity().is_some() {
         return None;
     }
-    let errors = record
-        .findings
-        .iter()
-        .filter(|finding| finding.severity == Severity::Error && !doubts_only_completeness(finding));
+    let errors = record.findings.iter().filter(|finding| finding.is_defect() && !doubts_only_completeness(finding));
     let member = |finding: &Finding| {
         if Area::of_id(&finding.code) == Area::Entry {
             return None;
@@ -177,20 +178,21 @@ fn has_accepted_flaws(record: &ArchiveRecord) -> bool {
     has_passed && record.receipt.is_some() && !record.has_problem(&code::SOURCE_REJECTED)
 }
 
-fn doubt(record: &ArchiveRecord) -> Option<FindingKind> {
+fn doubt(record: &ArchiveRecord, extent: Extent) -> Option<FindingKind> {
     let warnings = record.findings.iter().filter(|finding| finding.severity == Severity::Warning);
+    let warnings = warnings.filter(|finding| extent != Extent::Incremental || !finding.is_about_presence());
     warnings.map(Finding::kind).filter(|kind| kind.is_about_lost_data()).min()
 }
 
 impl Backup {
-    fn new(member: &Member<'_>, extent: Extent, is_unread: bool, options: &AuditOptions) -> Self {
+    fn new(member: &Member<'_>, extent: Extent, is_unread: bool) -> Self {
         let file = member.file;
         let (path, record) = (file.path(), file.record());
         let condition = match is_unread {
             true => Condition::Unchecked(Problem::unchecked("veritar cannot read its format")),
             false if extent == Extent::Incremental && record.is_some_and(has_only_directories) => Condition::Intact,
             false if record.is_some_and(is_empty_increment) => Condition::Intact,
-            false => Condition::of(file, options.fail_on_warning),
+            false => Condition::of(file),
         };
         let (index, bytes) = match file {
             File::Verified(index, record) => (Some(index), record.bytes),
@@ -206,7 +208,8 @@ impl Backup {
             content_bytes: (condition == Condition::Intact).then_some(content_bytes),
             volatile_bytes: facts.volatile_bytes,
             condition,
-            doubt: record.and_then(doubt),
+            breach: None,
+            doubt: record.and_then(|record| doubt(record, extent)),
             is_only_flawed: record
                 .is_some_and(|record| flaws(record).is_some() || (file.is_rejected() && has_accepted_flaws(record))),
             bad_members: record.and_then(bad_members).unwrap_or_default(),
@@ -227,6 +230,11 @@ impl Backup {
             chain,
             newest_member: record.and_then(|record| record.newest_member),
         }
+    }
+
+    /// Whether it is intact, and is not the cause of an error from policy.
+    pub(crate) fn passes(&self) -> bool {
+        self.condition == Condition::Intact && self.breach.as_ref().is_none_or(|breach| breach.path != self.path)
     }
 
     /// Returns the name of the archive that this one builds on, if tar's snapshot file or a label has shown it.
@@ -278,7 +286,7 @@ impl Backup {
 /// Whether an archive is intact, and fails only because its directories have no files. That is how `tar --newer`
 /// records a night without changes.
 fn has_only_directories(record: &ArchiveRecord) -> bool {
-    let mut errors = record.findings.iter().filter(|finding| finding.severity == Severity::Error);
+    let mut errors = record.findings.iter().filter(|finding| finding.is_defect());
     let is_harmless = |error: &Finding| error.code == code::TAR_NO_FILES.id || doubts_only_completeness(error);
     let has_only_tree = record.inventory.is_some_and(|members| members.directories > 0 && members.content_bytes == 0);
     has_only_tree && record.profile().is_some() && irregular_end(record).is_none() && errors.all(is_harmless)
@@ -287,7 +295,7 @@ fn has_only_directories(record: &ArchiveRecord) -> bool {
 /// Whether an archive fails only because it has no data, and its receipt says that it was published as an increment.
 fn is_empty_increment(record: &ArchiveRecord) -> bool {
     let chain = record.receipt.as_ref().and_then(|receipt| receipt.chain.as_ref());
-    let mut errors = record.findings.iter().filter(|finding| finding.severity == Severity::Error).peekable();
+    let mut errors = record.findings.iter().filter(|finding| finding.is_defect()).peekable();
     let codes = [code::TAR_NO_MEMBERS.id, code::TAR_NO_FILES.id, code::RULE_ENTRIES.id];
     let is_about_emptiness = |error: &Finding| codes.contains(&&*error.code);
     chain.is_some_and(|chain| chain.is_incremental) && errors.peek().is_some() && errors.all(is_about_emptiness)
@@ -321,7 +329,7 @@ pub(crate) fn oldest_first(group: &Group<'_>, options: &AuditOptions) -> Vec<Bac
         backups.push(Backup {
             is_copy: counted.get(position + 1).is_some_and(|next| are_copies(member, next)),
             labelled_base: levels::labelled_base(member, &counted[..position]).map(str::to_owned),
-            ..Backup::new(member, extent, group.is_unread, options)
+            ..Backup::new(member, extent, group.is_unread)
         });
     }
     // The size of duplicity's volumes cannot be compared with that of the files in them.
@@ -330,8 +338,24 @@ pub(crate) fn oldest_first(group: &Group<'_>, options: &AuditOptions) -> Vec<Bac
             backup.content_bytes = None;
         }
     }
-    links::link_increments(&mut backups, &counted.iter().map(|member| member.file.record()).collect::<Vec<_>>());
+    let records: Vec<Option<&ArchiveRecord>> = counted.iter().map(|member| member.file.record()).collect();
+    links::link_increments(&mut backups, &records);
+    add_breaches(&mut backups, &records);
     backups
+}
+
+fn add_breaches(backups: &mut [Backup], records: &[Option<&ArchiveRecord>]) {
+    let is_breach = |finding: &Finding| finding.severity == Severity::Error && !finding.is_defect();
+    if !records.iter().flatten().flat_map(|record| &record.findings).any(is_breach) {
+        return;
+    }
+    for position in 0..backups.len() {
+        let links = std::iter::successors(Some(position), |link| backups[*link].predecessor);
+        let chain: Vec<&ArchiveRecord> = links.filter_map(|link| records[link]).collect();
+        let first = problems_of_chain(&chain).into_iter().find(|(_, finding)| is_breach(finding));
+        backups[position].breach =
+            first.map(|(record, error)| Breach { path: record.path().to_owned(), error: error.clone() });
+    }
 }
 
 /// Returns the size of the content. The accounts of a zip file have the sizes of its members after compression.

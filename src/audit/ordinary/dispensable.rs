@@ -39,7 +39,7 @@ pub(crate) fn dispensable_records(
     }
     // Other audits share the results, so the options that only make this one stricter must not count.
     let restore_time = options.restore_time.min(Timestamp::now());
-    let options = &AuditOptions { restore_time, fail_on_warning: false, ..options.clone() };
+    let options = &AuditOptions { restore_time, ..options.clone() };
     let mut uses_of_words = BTreeMap::<String, usize>::new();
     for record in records {
         *uses_of_words.entry(words_of(record.path())).or_default() += 1;

@@ -54,9 +54,10 @@ impl Series {
             text += &format!(", and the older files unless {} is a full backup", first.name());
         }
         let record = |backup: &Backup| records.get(backup.record?);
-        text.extend(chain.iter().rev().find_map(|link| describe_flaws(record(link)?)));
+        text.extend(chain.iter().rev().filter(|link| !link.passes()).find_map(|link| describe_flaws(record(link)?)));
         let mut newer = self.existing().rev().take_while(|backup| backup.path != last.path);
         text.extend(newer.find_map(|backup| match name_before_rejection(&backup.path) {
+            None if backup.passes() => None,
             None => offer_flawed(record(backup)?),
             Some(_) => backup.is_only_flawed.then(|| {
                 format!(

@@ -82,6 +82,8 @@ pub struct SeriesAudit {
     unselected: BTreeSet<usize>,
     /// The names in [`SeriesOptions`](crate::SeriesOptions) that match no series.
     pub unknown_names: Vec<String>,
+    /// The values of `--full` that match neither a series nor an archive.
+    pub unknown_full: Vec<String>,
     /// The values of `--watch-item` that no backup has.
     pub unknown_items: Vec<String>,
     /// The files that are not backups, and belong to no series.
@@ -124,10 +126,10 @@ impl SeriesAudit {
     pub fn as_reported(&self, index: usize, mut record: ArchiveRecord) -> ArchiveRecord {
         record.verdict = self.verdict_of(index, &record);
         if self.accepted.contains(&index) {
-            for finding in
-                record.findings.iter_mut().filter(|finding| veritar_history::cluster::doubts_only_completeness(finding))
-            {
-                finding.severity = Severity::Info;
+            for finding in &mut record.findings {
+                if finding.severity == Severity::Error || veritar_history::cluster::doubts_only_completeness(finding) {
+                    finding.severity = Severity::Info;
+                }
             }
         }
         record
@@ -441,8 +443,7 @@ impl<'a> AllSeries<'a> {
         audit.other_files = skipped.filter(|path| !in_series.contains(path.as_str())).cloned().collect();
 
         let backups = audit.counted().iter().flat_map(|series| &series.backups);
-        let intact = backups.filter(|backup| backup.condition == Condition::Intact).filter_map(|backup| backup.record);
-        audit.accepted = intact.collect();
+        audit.accepted = backups.filter(|backup| backup.passes()).filter_map(|backup| backup.record).collect();
         for (alias, original) in aliases {
             if audit.accepted.contains(&original) {
                 audit.accepted.insert(alias);
@@ -462,6 +463,8 @@ impl<'a> AllSeries<'a> {
         audit.unknown_names = names.filter(is_unknown).filter(has_no_table).cloned().collect();
         let is_unused = |name: &&String| !self.groups.iter().any(|(group, _)| group.matches(name));
         audit.unknown_names.extend(options.series.incremental.iter().filter(is_unused).cloned());
+        let is_no_archive = |name: &&String| self.records.iter().all(|record| record.file_name() != *name);
+        audit.unknown_full = options.series.full.iter().filter(is_unused).filter(is_no_archive).cloned().collect();
     }
 
     /// Returns the record index of each link or copy that is no series of its own, with that of its original.

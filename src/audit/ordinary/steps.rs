@@ -3,7 +3,7 @@
 use std::cmp::Reverse;
 use std::collections::BTreeMap;
 
-use veritar_core::escaped_short;
+use veritar_core::{code, escaped_short};
 use veritar_history::Loss;
 use veritar_history::document::{ArchiveRecord, Database, DumpScope};
 use veritar_steps::{DatabaseNames, SeriesRestore, Step};
@@ -72,7 +72,8 @@ impl Series {
     fn recoveries(&self, records: &[ArchiveRecord]) -> BTreeMap<Vec<usize>, Vec<&Loss>> {
         let mut by_chain = BTreeMap::<_, Vec<_>>::new();
         for loss in self.unrestored_losses() {
-            let Some(archive) = last_archive(loss, records) else { continue };
+            let is_authentic = |archive: &&ArchiveRecord| !archive.has_problem(&code::OPENPGP_UNSIGNED);
+            let Some(archive) = last_archive(loss, records).filter(is_authentic) else { continue };
             let index = records.iter().position(|record| std::ptr::eq(record, archive));
             let chain = self.chain_to(self.backups.iter().find(|backup| backup.record == index));
             let is_complete = chain.first().is_some_and(|first| !first.is_incremental)

@@ -115,8 +115,8 @@ impl<'a> SeriesBackup<'a> {
         Self {
             archive: &backup.path,
             verdict: match backup.condition {
-                Condition::Intact => Overall::Pass,
-                Condition::Failed(_) => Overall::Fail,
+                Condition::Intact if backup.passes() => Overall::Pass,
+                Condition::Intact | Condition::Failed(_) => Overall::Fail,
                 Condition::Unchecked(_) => Overall::Inconclusive,
             },
             bytes: backup.bytes,

@@ -67,7 +67,7 @@ impl Identity {
             content: digits.chars().filter(char::is_ascii_hexdigit).take(CONTENT_DIGITS).collect(),
             modified: record.modified,
             bytes: record.bytes,
-            is_intact: record.verdict == Overall::Pass || record.lacks_only_rules(),
+            is_intact: record.is_intact(),
         }
     }
 

@@ -26,8 +26,8 @@ impl Results {
         let is_encrypted = archive.secrets.as_ref().is_some_and(|secrets| secrets.encrypted);
         // A recent result of a shared audit is reused even if it would otherwise be verified again.
         let is_of_this_audit = self.role != Role::Alone && entry.age() < MAX_RUN;
-        // An audit accepts an intact archive without rules, and reading it again would not make rules match.
-        let verdict = if archive.lacks_only_rules() { Overall::Pass } else { archive.verdict };
+        // Reading an intact archive again would not make it meet or match any rules.
+        let verdict = if archive.is_intact() { Overall::Pass } else { archive.verdict };
         let has_unread_sidecar = archive.findings.iter().any(|finding| finding.code == code::SOURCE_NOT_COMPARED.id);
         match verdict {
             // Another machine may be able to read the archive, so only the merging run accepts a read error.

@@ -3,7 +3,7 @@
 use jiff::{SignedDuration, Timestamp};
 use veritar_core::code::{self, Severity};
 use veritar_core::{Container, counted_as, escaped_short, shell_quoted};
-use veritar_history::document::{ChainPosition, Receipt, RunCode, RunFinding};
+use veritar_history::document::{ChainPosition, Policy, Receipt, RunCode, RunFinding};
 use veritar_history::{ArchivedFiles, Level, MemberHashes};
 use veritar_verify::Verification;
 
@@ -159,13 +159,14 @@ impl ChainWatch {
         if level.may_omit_unlisted_files { CensusUse::Ignore } else { CensusUse::Compare }
     }
 
-    /// Lets a stated increment pass without members, because that is how tar records a day without changes.
+    /// Lets a stated increment lack the members that the user's rules require. After a quiet day, it has none.
     pub(super) fn excuse_unchanged_files(&self, verified: &mut Verification) {
         if self.stated != Some(Level::Incremental) {
             return;
         }
         for finding in &mut verified.outcome.findings {
-            if [&code::TAR_NO_MEMBERS, &code::RULE_ENTRIES].contains(&finding.code) {
+            let is_about_emptiness = [&code::TAR_NO_MEMBERS, &code::RULE_ENTRIES].contains(&finding.code);
+            if is_about_emptiness || verified.contents.policy.of(finding) == Some(Policy::Missing) {
                 finding.severity = Severity::Info;
             }
         }

@@ -5,8 +5,9 @@ use veritar_history::cluster::PartKind;
 use veritar_history::document::Receipt;
 use veritar_verify::{UnusedRuleFiles, Verdict, Verification, VerifyOptions};
 
-/// Healthy jobs can have these warnings, and released versions publish their backups with `--fail-on warning`.
-const NEVER_REJECTING: [&Code; 3] = [&code::RULE_EMPTY, &code::RULE_PARENT_DIRECTORY, &code::PROBE_NOT_RUN];
+/// Healthy jobs can have these warnings, so their backups are published even with `--fail-on warning`.
+const NEVER_REJECTING: [&Code; 4] =
+    [&code::RULE_EMPTY, &code::RULE_PARENT_DIRECTORY, &code::PROBE_NOT_RUN, &code::TAR_INCREMENTAL];
 
 /// Returns the verdict that decides whether the archive is published.
 pub(super) fn verdict_for_publishing(outcome: &Verification, options: &VerifyOptions) -> Verdict {

@@ -19,6 +19,7 @@ pub(crate) mod results;
 pub(crate) mod secrets;
 pub(crate) mod selection;
 pub(crate) mod time_range;
+pub(crate) mod typed_options;
 pub(crate) mod typing_errors;
 pub(crate) mod values;
 

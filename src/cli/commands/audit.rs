@@ -12,7 +12,7 @@ use veritar_audit::{
 };
 use veritar_core::{KnownSecrets, escaped};
 use veritar_history::SeriesTables;
-use veritar_history::document::{ArchiveRecord, Finding, Overall, reported_archives};
+use veritar_history::document::{ArchiveRecord, Finding, Overall, RunVerdict};
 use veritar_io::ArchivePath;
 use veritar_report::{
     Claim, SigningKey, Summary, TextWriter, VerificationRun, write_html, write_json, write_json_pretty,
@@ -24,22 +24,23 @@ use crate::cli::args::inputs::Inputs;
 use crate::cli::args::results::read_settings;
 use crate::cli::args::secrets::restore_options;
 use crate::cli::args::selection::unknown_series;
+use crate::cli::args::typed_options::TypedOptions;
 use crate::cli::args::{VerdictFormat, options};
+use crate::cli::reports::pipeline::PipelineFormat;
 
 use crate::cli::read::audit_run::{self, AuditAttempt, AuditRun};
-use crate::cli::read::search;
-use crate::cli::reports::{Reports, current_directory, pipeline_writer, write_evidence};
+use crate::cli::read::{saved_reports, search};
+use crate::cli::reports::{Reports, current_directory, write_evidence};
 use crate::cli::terminal::exit::{CliError, Exit};
 use crate::cli::terminal::output;
 use crate::cli::terminal::signals::Signals;
 
-/// The maximum size of a JSON report that is read as input.
-const MAX_REPORT_BYTES: u64 = 256 << 20;
-
-pub(crate) fn run(args: &AuditArgs) -> Result<Exit, CliError> {
+pub(crate) fn run(args: &AuditArgs, given: &TypedOptions) -> Result<Exit, CliError> {
     let mut verifying = options::verify_options(&args.checks, &args.reading, args.at.as_deref())?;
     verifying.read.blobs = true;
     let auditing = audit_options(args, &verifying)?;
+    // Warnings only count for the verdict of the audit.
+    verifying.fail_on_warning = false;
     let role = match args.partition {
         Some(partition) => Role::Share(partition),
         None if args.merge => Role::Merge,
@@ -74,15 +75,21 @@ pub(crate) fn run(args: &AuditArgs) -> Result<Exit, CliError> {
     search::warn_if_empty(found);
     let inputs = Inputs::of_audit(args, &found.paths);
     let reports = Reports::new(&args.reports, &inputs)?;
-    if found.paths.iter().any(audit_run::is_json) {
+    reports.warn_of_unused_key(given);
+    let saved: Vec<ArchivePath> = found.paths.iter().filter(|path| audit_run::is_json(path)).cloned().collect();
+    if !saved.is_empty() {
         check_use_of_json_reports(args, &reports)?;
+        given.warn_of_no_effect(&saved_reports::READING_OPTIONS, "on the archives in a report");
+        for record in saved_reports::read(&saved, &verifying, given)? {
+            collection.add_reported(record);
+        }
     }
 
     let started = Timestamp::now();
     let unused_rules = UnusedRuleFiles::new(&verifying.rules);
     let run = (!args.merge).then(|| prepare_run(args, &collection, verifying, results.as_ref())).transpose()?;
     let results = results.as_deref();
-    add_records(&mut collection, args, run.as_ref(), results, signals.as_ref())?;
+    add_records(&mut collection, args, run.as_ref(), results, signals.as_ref());
     if let Some(signal) = signals.and_then(|signals| signals.received()) {
         return Ok(Exit::Signal(signal));
     }
@@ -98,6 +105,12 @@ pub(crate) fn run(args: &AuditArgs) -> Result<Exit, CliError> {
     let sources = AuditSources { results, rehearsals: Some(&rehearsals), members: Some(members), secret_options };
     let audited = collection.audit(&sources)?;
     audit_run::warn_about_unused_rules(unused_rules, &audited.records);
+    if audited.audit.sets.is_empty() && !audited.audit.series.listed.is_empty() {
+        given.warn_of_no_effect(&["target-version", "max-distance"], "without the backups of a cluster");
+    }
+    for name in &audited.audit.series.unknown_full {
+        given.warn_of_no_effect(&["full"], &format!("for {}, which is no series or archive", escaped(name.as_bytes())));
+    }
     report(args, audited, results, reports, started)
 }
 
@@ -137,21 +150,22 @@ fn report(
         has_audit_hints: true,
         is_quiet: false,
     };
-    let document = AuditReport { audit: &audit, records: &records, packed: &packed, started, text };
     let mut errors: Vec<_> = found.errors.iter().map(|(path, error)| audit_run::unreadable(path, error)).collect();
     if let Some(unread) = unread_history.first() {
         errors.push(CliError::InputOutput(format!("failed to read {unread}; it may show a loss")));
     }
     // A retry may change the verdict, and the exit code for input and output errors is the one that asks for a retry.
-    let verdict = if document.archives().any(|(_, record)| may_change_on_retry(record)) {
-        Exit::InputOutput
-    } else {
-        Overall::from(audit.verdict).into()
-    };
+    let may_change = selected_archives(&audit, &records).any(|(_, record)| may_change_on_retry(record));
+    if may_change {
+        audit.verdict = audit.verdict.max(Readiness::Undecided);
+    }
+    let is_unread = may_change || (!errors.is_empty() && audit.verdict != Readiness::NotReady);
+    let overall = if is_unread { Overall::Error } else { audit.verdict.into() };
+    let document = AuditReport { audit: &audit, overall, records: &records, packed: &packed, started, text };
     if is_quiet && (audit.verdict != Readiness::Ready || audit.needs_attention()) {
         reports.print(|out| write_audit_with(out, &audit, &records, AuditTextOptions { is_quiet, ..text }));
     }
-    Ok(reports.finish(verdict, is_quiet, errors, |out, format, key| document.write(out, format, key)))
+    Ok(reports.finish(overall.into(), is_quiet, errors, |out, format, key| document.write(out, format, key)))
 }
 
 /// Fails if an option selects something that does not exist, and warns about other names that match nothing.
@@ -258,26 +272,16 @@ fn prepare_run(
     Ok(Arc::new(run.comparing_files(args.items.choices().watched, held_lists)))
 }
 
-/// Obtains a record for each archive, by verifying it or from stored results and JSON reports.
+/// Obtains a record for each archive, by verifying it or from stored results.
 fn add_records(
     collection: &mut BackupCollection<'_>,
     args: &AuditArgs,
     run: Option<&Arc<AuditRun>>,
     results: Option<&Results>,
     signals: Option<&Signals>,
-) -> Result<(), CliError> {
-    let (mut positions, mut archives) = (Vec::new(), Vec::new());
-    for (position, path) in collection.found().paths.clone().into_iter().enumerate() {
-        if audit_run::is_json(&path) {
-            for record in archives_in(&path)? {
-                collection.add_reported(record);
-            }
-        } else {
-            positions.push(position);
-            archives.push(path);
-        }
-    }
-
+) {
+    let paths = collection.found().paths.iter().cloned().enumerate();
+    let (positions, archives): (Vec<usize>, Vec<_>) = paths.filter(|(_, path)| !audit_run::is_json(path)).unzip();
     if let Some(run) = run {
         run.verify(&archives, &args.reading.effort, signals, |index, attempt| {
             if let AuditAttempt::Verified(record) | AuditAttempt::Known(record) = attempt {
@@ -289,18 +293,21 @@ fn add_records(
             collection.add(position, record);
         }
     }
-    Ok(())
 }
 
-/// Reads the archives in a JSON report of `veritar verify`.
-fn archives_in(path: &ArchivePath) -> Result<Vec<ArchiveRecord>, CliError> {
-    let json = path.read_up_to(MAX_REPORT_BYTES).map_err(|error| error.to_string());
-    json.and_then(|json| reported_archives(&json)).map_err(|reason| CliError::Usage(format!("{path}: {reason}")))
+/// Iterates over the selected archives that have not been deleted, with their indexes.
+fn selected_archives<'a>(
+    audit: &'a Audit,
+    records: &'a [ArchiveRecord],
+) -> impl Iterator<Item = (usize, &'a ArchiveRecord)> {
+    records.iter().enumerate().filter(|(index, record)| !record.is_deleted && audit.series.is_selected(*index))
 }
 
 /// The data from which the reports of an audit are written.
 struct AuditReport<'a> {
     audit: &'a Audit,
+    /// The verdict that the exit code stands for.
+    overall: Overall,
     /// The result of each archive. It is complete for the archives that the audit selected, and a summary for the
     /// others.
     records: &'a [ArchiveRecord],
@@ -312,7 +319,7 @@ struct AuditReport<'a> {
 impl AuditReport<'_> {
     fn write(&self, out: &mut dyn TextWriter, format: VerdictFormat, key: Option<&SigningKey>) -> io::Result<()> {
         let (verdict, finished) = (self.audit.verdict, Timestamp::now());
-        if let Some(write) = pipeline_writer(format) {
+        if let Some(format) = PipelineFormat::of(format) {
             let mut summary = Summary::default();
             for subject in self.subjects() {
                 summary.add(&subject.source, subject.verdict);
@@ -323,12 +330,17 @@ impl AuditReport<'_> {
             let run =
                 VerificationRun { summary: &summary, started: self.started, finished, directory: &current_directory() };
             let archives = self.archives().map(|(index, archive)| self.whole(index, archive));
-            return write(out, &mut self.subjects().map(Ok).chain(archives), &run);
+            let reason = match self.audit.unread.first() {
+                Some(unread) => format!("failed to read {unread}"),
+                None => "the expected backups were not found".to_owned(),
+            };
+            return format.write(out, &mut self.subjects().map(Ok).chain(archives), &run, self.overall, &reason);
         }
         match format {
             VerdictFormat::Text => write_audit_with(out, self.audit, self.records, self.text),
             VerdictFormat::Jsonl => self.archives().try_for_each(|(index, archive)| {
-                write_json(out, &ArchiveRecord { blobs: archive.blobs.clone(), ..self.whole(index, archive)? })?;
+                let run = Some(RunVerdict { verdict: verdict.as_str().to_owned() });
+                write_json(out, &ArchiveRecord { run, blobs: archive.blobs.clone(), ..self.whole(index, archive)? })?;
                 out.write_all(b"\n")
             }),
             VerdictFormat::Html => {
@@ -365,12 +377,8 @@ impl AuditReport<'_> {
         }
     }
 
-    /// Iterates over the selected archives that have not been deleted, with their indexes.
     fn archives(&self) -> impl Iterator<Item = (usize, &ArchiveRecord)> {
-        self.records
-            .iter()
-            .enumerate()
-            .filter(|(index, record)| !record.is_deleted && self.audit.series.is_selected(*index))
+        selected_archives(self.audit, self.records)
     }
 
     /// Returns the full record of an archive, with the verdict that the audit gives it.

@@ -8,8 +8,9 @@ use std::time::Duration;
 
 use clap::{Args as ClapArgs, ValueHint};
 use jiff::SignedDuration;
-use veritar_audit::{SeriesExpectations, StatedChecks, include_failed_backups};
-use veritar_core::{base_name_str, shell_quoted};
+use veritar_audit::{SeriesExpectations, StatedChecks, check_named_archive, include_failed_backups};
+use veritar_core::code::{self, OnError, Severity};
+use veritar_core::{Area, Finding, Location, base_name_str, shell_quoted};
 use veritar_history::document::Overall;
 use veritar_history::{Baseline, ItemChoices, Loss, Sighting, short_name, stable_path};
 use veritar_io::ArchivePath;
@@ -22,6 +23,7 @@ use crate::cli::args::given_records::GivenRecords;
 use crate::cli::args::inputs::Inputs;
 use crate::cli::args::options::Previous;
 use crate::cli::args::secrets::{Secrets, SharedSecrets, typed_secret_options};
+use crate::cli::args::typed_options::TypedOptions;
 use crate::cli::args::values::duration;
 use crate::cli::args::{CheckArgs, ItemArgs, ReadArgs, ReportArgs, SearchArgs, options};
 use crate::cli::read::batch::Batch;
@@ -145,27 +147,45 @@ fn reading_options(typed: &ReadArgs, archive: &ArchivePath) -> Option<String> {
     Some(if options.is_empty() { options } else { format!(" {options}") })
 }
 
-/// Returns what the previous backup contained, unless it is damaged or cannot be decrypted.
-fn baseline_of(path: &Path, previous: Previous, batch: &Batch) -> Option<Baseline> {
+/// Returns what the previous backup contained, or `None` if it has nothing to compare.
+///
+/// # Errors
+/// Returns the reason if the backup may be intact, but could not be read.
+fn baseline_of(path: &Path, previous: Previous, batch: &Batch) -> Result<Option<Baseline>, String> {
     let (archive, census) = match previous {
-        Previous::Receipt(baseline) => return Some(*baseline),
+        Previous::Receipt(baseline) => return Ok(Some(*baseline)),
         Previous::Report(archive, census) => (archive, census),
         Previous::Archive => {
             let verified =
                 batch.verify_one(&ArchivePath::from(path), None, batch.options.read.threads, &Arc::default());
-            let Verification { outcome, facts, .. } = verified.outcomes.ok()?.pop()?;
+            let last = verified.outcomes.map_err(|error| error.to_string())?.pop();
+            let Some(Verification { outcome, facts, .. }) = last else { return Ok(None) };
+            let is_obstacle = |finding: &&Finding| {
+                finding.severity == Severity::Error && !Area::of(finding.code).is_about_unreadable_input()
+            };
+            if facts.census.is_none()
+                && outcome.verdict == Verdict::Inconclusive
+                && let Some(obstacle) = outcome.findings.iter().find(is_obstacle)
+            {
+                return Err(obstacle.message.clone());
+            }
             (outcome.source, facts.census)
         }
     };
+    let Some(census) = census else { return Ok(None) };
     let mut baseline = Baseline::default();
     let time = path.metadata().and_then(|metadata| metadata.modified()).ok().and_then(|time| time.try_into().ok());
-    baseline.add(&*census?, Sighting { archive, sequence: 0, time: time.unwrap_or_default() }, &ItemChoices::default());
-    Some(baseline)
+    baseline.add(&census, Sighting { archive, sequence: 0, time: time.unwrap_or_default() }, &ItemChoices::default());
+    Ok(Some(baseline))
 }
 
 /// Adds a finding for each item of the previous backup that `verified` lacks.
 fn add_losses(baseline: &Baseline, verified: &mut Verification, choices: &ItemChoices, options: &VerifyOptions) {
-    if verified.verdict == Verdict::Fail {
+    let is_defect = |finding: &Finding| {
+        let is_failure = finding.severity == Severity::Error && finding.code.on_error == OnError::Fail;
+        is_failure && *finding.code != code::RULE_TOO_OLD && verified.contents.policy.of(finding).is_none()
+    };
+    if verified.findings.iter().any(is_defect) {
         return;
     }
     let Some(census) = verified.facts.census.as_ref() else { return };
@@ -193,7 +213,7 @@ fn add_losses(baseline: &Baseline, verified: &mut Verification, choices: &ItemCh
 }
 
 /// Runs the command. `typed` is the command line, beginning with the name of the program.
-pub(crate) fn run(args: &Verify, typed: &[OsString]) -> Result<Exit, CliError> {
+pub(crate) fn run(args: &Verify, typed: &[OsString], given: &TypedOptions) -> Result<Exit, CliError> {
     options::check_archives(&args.archives)?;
     let mut options = options::verify_options(&args.checks, &args.reading, args.at.as_deref())?;
     let mut survey = SurveyRequest::default();
@@ -209,11 +229,14 @@ pub(crate) fn run(args: &Verify, typed: &[OsString]) -> Result<Exit, CliError> {
         .failing_on_warnings(options.fail_on_warning)
         .with_unreadable(&args.archives);
     let mut grouping = args.search.groups.grouping();
-    // An archive that the user has named need not be the newest of its series.
-    if found.are(&args.archives) && !args.archives.iter().any(ArchivePath::is_directory) {
+    // An archive that the user has named need not be the newest of its series, so only `require` applies to it.
+    let are_named = found.are(&args.archives) && !args.archives.iter().any(ArchivePath::is_directory);
+    let grouping_of_named = are_named.then(|| grouping.clone());
+    let mut stated = StatedChecks::new(&grouping.tables)?;
+    if are_named {
+        stated = stated.without_severities();
         grouping.tables = Arc::default();
     }
-    let stated = StatedChecks::new(&grouping.tables)?;
     include_failed_backups(&mut found, &grouping);
     let is_single = args.archives.len() == 1 && found.are(&args.archives);
     if args.digest.is_some() && !is_single {
@@ -223,6 +246,7 @@ pub(crate) fn run(args: &Verify, typed: &[OsString]) -> Result<Exit, CliError> {
     let inputs = args.inputs(&found.paths);
     inputs.check_streams()?;
     let reports = Reports::new(&args.reports, &inputs)?;
+    reports.warn_of_unused_key(given);
     // Sidecar files, receipts and rules get the digests that they need in any case.
     let shows_digests = reports.show_digests(is_single, args.verbose, args.reading.effort.quiet);
     if args.checks.hash.is_none() && !shows_digests {
@@ -264,8 +288,14 @@ pub(crate) fn run(args: &Verify, typed: &[OsString]) -> Result<Exit, CliError> {
     let batch =
         Batch { archives, records, checksums, exclusions, inside, options: options.clone(), survey, stated, secrets };
     let choices = args.items.choices();
-    let baseline =
-        args.previous.as_deref().zip(previous).and_then(|(path, previous)| baseline_of(path, previous, &batch));
+    let baseline = args.previous.as_deref().zip(previous).map(|(path, previous)| baseline_of(path, previous, &batch));
+    match baseline {
+        None => given.warn_of_no_effect(&["watch-item", "accept-loss"], "without --previous"),
+        Some(Ok(None)) => {
+            given.warn_of_no_effect(&["previous"], "beyond the size, because that file is damaged or lists no content");
+        }
+        Some(_) => {}
+    }
     let mut unused_rules = UnusedRuleFiles::new(&options.rules);
     batch.verify(&args.reading.effort, signals.as_ref(), |path, verified| {
         unverified_count -= 1;
@@ -274,8 +304,17 @@ pub(crate) fn run(args: &Verify, typed: &[OsString]) -> Result<Exit, CliError> {
                 if let (Some(expectations), Some(outcome)) = (&mut expectations, outcomes.last_mut()) {
                     greatest_accepted_age = greatest_accepted_age.max(expectations.check(path, &options, outcome));
                 }
-                if let (Some(baseline), Some(outcome)) = (&baseline, outcomes.last_mut()) {
-                    add_losses(baseline, outcome, &choices, &options);
+                if let (Some(grouping), Some(outcome)) = (&grouping_of_named, outcomes.last_mut()) {
+                    check_named_archive(path, grouping, &options, outcome);
+                }
+                match (&baseline, outcomes.last_mut()) {
+                    (Some(Ok(Some(baseline))), Some(outcome)) => add_losses(baseline, outcome, &choices, &options),
+                    (Some(Err(reason)), Some(outcome)) => {
+                        let message = format!("the backup of --previous could not be read: {reason}");
+                        outcome
+                            .add_finding(Finding::new(&code::LOSS_NOT_COMPARED, Location::whole(), message), &options);
+                    }
+                    _ => {}
                 }
                 for mut outcome in outcomes {
                     for rules in &outcome.rules {

@@ -187,7 +187,7 @@ impl AuditRun {
                     entry.store_overview(settings, verification)
                 }
                 _ if record.last_intact.is_some() => entry.forget(),
-                _ if record.verdict == Overall::Fail => entry.forget_failed(),
+                _ if record.condition() == Overall::Fail => entry.forget_failed(),
                 _ => {}
             }
         }

@@ -1,6 +1,7 @@
 //! Writes verdicts in the formats that `--format` and `--report` name.
 
 mod html_series;
+pub(crate) mod pipeline;
 mod quiet_warnings;
 pub(crate) mod report_file;
 pub(crate) mod rows;
@@ -14,10 +15,7 @@ use std::io::{self, BufWriter, Write};
 use std::path::{Path, PathBuf};
 
 use veritar_core::escaped_path;
-use veritar_report::{
-    Claim, ReportedArchives, SigningKey, TextOutput, TextWriter, VerificationRun, with_run_label, write_github,
-    write_github_summary, write_intoto, write_json_pretty, write_junit, write_prometheus, write_sarif,
-};
+use veritar_report::{Claim, SigningKey, TextOutput, TextWriter, with_run_label, write_intoto, write_json_pretty};
 
 use super::args::inputs::Inputs;
 use super::args::secrets::whole_secret;
@@ -25,6 +23,7 @@ use super::args::{ReportArgs, VerdictFormat};
 use super::terminal::exit::{CliError, Exit};
 use super::terminal::output;
 use super::terminal::shown_bar::without_bar;
+use crate::cli::args::typed_options::TypedOptions;
 use report_file::ReportFile;
 
 /// The environment variable that names the summary file of a step in a GitHub workflow.
@@ -53,6 +52,12 @@ impl<'a> Reports<'a> {
         let step_summary =
             std::env::var_os(STEP_SUMMARY).filter(|path| !path.is_empty() && reports.has(VerdictFormat::Github));
         Ok(Self { step_summary, ..reports })
+    }
+
+    pub(crate) fn warn_of_unused_key(&self, given: &TypedOptions) {
+        if !self.has(VerdictFormat::Intoto) {
+            given.warn_of_no_effect(&["sign-key"], "without a report in the format intoto");
+        }
     }
 
     /// Whether standard output or any report file has this format.
@@ -160,25 +165,6 @@ impl<'a> Reports<'a> {
 
 fn flushed(mut out: impl TextWriter, write: impl FnOnce(&mut dyn TextWriter) -> io::Result<()>) -> io::Result<()> {
     write(&mut out).and_then(|()| out.flush())
-}
-
-/// Writes archives in one format.
-type PipelineWriter = fn(&mut dyn Write, ReportedArchives<'_>, &VerificationRun<'_>) -> io::Result<()>;
-
-/// Returns the writer for a format that CI pipelines or monitoring systems read, or `None` for other formats.
-pub(crate) fn pipeline_writer(format: VerdictFormat) -> Option<PipelineWriter> {
-    match format {
-        VerdictFormat::Junit => Some(write_junit),
-        VerdictFormat::Sarif => Some(write_sarif),
-        VerdictFormat::Github => Some(write_github),
-        VerdictFormat::GithubSummary => Some(write_github_summary),
-        VerdictFormat::Prometheus => Some(write_prometheus),
-        VerdictFormat::Text
-        | VerdictFormat::Json
-        | VerdictFormat::Jsonl
-        | VerdictFormat::Html
-        | VerdictFormat::Intoto => None,
-    }
 }
 
 /// Returns the current directory, relative to which reports name the archives.

@@ -24,9 +24,10 @@ use veritar_report::{
 use veritar_verify::VerifyOptions;
 
 use super::html_series::SeriesOfArchives;
+use super::pipeline::PipelineFormat;
 use super::quiet_warnings::QuietWarnings;
 use super::spool::Spool;
-use super::{Reports, current_directory, pipeline_writer, write_evidence};
+use super::{Reports, current_directory, write_evidence};
 use crate::cli::args::{RunArgs, VerdictFormat};
 use crate::cli::terminal::exit::Exit;
 use crate::cli::terminal::output;
@@ -222,9 +223,10 @@ impl SpooledResults {
             ));
         }
         let overall = run.summary.overall();
-        if let Some(write) = pipeline_writer(format) {
+        if let Some(format) = PipelineFormat::of(format) {
             let mut archives = self.archives.lines()?.map(|line| Ok(ArchiveRecord::from_json(&line?)?));
-            return write(out, &mut archives, run);
+            let reason = if run.summary.unverified > 0 { "the run was interrupted" } else { "no backups were found" };
+            return format.write(out, &mut archives, run, overall, reason);
         }
         match format {
             VerdictFormat::Text => self.text.copy_to(out),

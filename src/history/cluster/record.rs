@@ -24,6 +24,9 @@ pub trait AuditedArchive {
     /// `--allow-unknown`.
     fn lacks_only_rules(&self) -> bool;
 
+    /// Whether its [condition](ArchiveRecord::condition) is good, apart from a lack of rules.
+    fn is_intact(&self) -> bool;
+
     /// Returns the time of the backup from the first source that has one: the archive's content, its receipt, its file
     /// name or, for a Swarm, its newest member.
     fn stated_time(&self) -> Option<BackupTime>;
@@ -44,7 +47,7 @@ impl AuditedArchive for ArchiveRecord {
         }
 
         // An intact archive that no rule set recognises is not a backup of a part, whatever its name says.
-        let is_damage = |finding: &Finding| finding.severity == Severity::Error && finding.code != code::RULES_NONE.id;
+        let is_damage = |finding: &Finding| finding.is_defect() && finding.code != code::RULES_NONE.id;
         let is_intact = self.error.is_none() && !self.findings.iter().any(is_damage);
         if is_intact {
             return None;
@@ -64,6 +67,16 @@ impl AuditedArchive for ArchiveRecord {
         let is_unreadable = self.error.is_some() || errors.any(|finding| !is_other_kind_of_file(finding));
         let is_unrecognised = self.part().is_none() && self.rules.is_empty();
         is_unrecognised && is_unreadable && self.verdict != Overall::Pass
+    }
+
+    fn is_intact(&self) -> bool {
+        let mut defects = self.findings.iter().filter(|finding| finding.is_defect()).peekable();
+        let lacks_only_rules = defects.peek().is_some() && defects.all(doubts_only_completeness);
+        match self.condition() {
+            Overall::Pass => true,
+            Overall::Inconclusive => lacks_only_rules && irregular_end(self).is_none(),
+            Overall::Fail | Overall::Error => false,
+        }
     }
 
     fn lacks_only_rules(&self) -> bool {

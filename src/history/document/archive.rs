@@ -102,6 +102,9 @@ pub struct ArchiveRecord {
     pub unapplied_rules: Vec<String>,
     /// The findings of the verification.
     pub findings: Vec<Finding>,
+    /// Present on each line of `veritar audit --format jsonl`.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub run: Option<RunVerdict>,
     /// The kinds of product data that the archive does or does not contain.
     pub coverage: Vec<Coverage>,
     /// When the archive was verified (RFC 3339). Only present if the result comes from an earlier run.
@@ -316,6 +319,9 @@ pub struct Finding {
     /// The meaning of the finding for the data. Records of earlier releases have none.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub kind: Option<FindingKind>,
+    /// Present if the finding comes from the user's rules or from a raised severity, so that it shows no damage.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub policy: Option<super::Policy>,
     /// A description of what was found.
     pub message: String,
     /// The path of the member that the finding is about.
@@ -353,6 +359,7 @@ impl From<&veritar_core::Finding> for Finding {
             code: Cow::Borrowed(finding.code.id),
             severity: finding.severity,
             kind: Some(finding.kind()),
+            policy: None,
             message: finding.message.clone(),
             entry: path(&finding.location.entry),
             offset: finding.location.offset,
@@ -379,6 +386,13 @@ pub struct Coverage {
     /// Additional information about this kind of data.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub note: Option<String>,
+}
+
+/// The result of a whole audit.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+pub struct RunVerdict {
+    /// `ready`, `undecided` or `not-ready`.
+    pub verdict: String,
 }
 
 /// How the last rehearsal of an archive ended.

@@ -18,6 +18,7 @@ mod receipt_passwords;
 mod receipt_sizes;
 mod receipt_writing;
 mod rehearsal;
+mod policy;
 mod run_finding;
 mod scope;
 mod series;
@@ -34,7 +35,7 @@ pub use crate::database::{Database, DatabaseKind, DumpScope, Replica, is_generic
 pub use crate::text_or_bytes::TextOrBytes;
 pub use archive::{
     Accounts, ArchiveRecord, Compared, ContentChecks, Coverage, Finding, Inventory, LastRehearsal, Layer,
-    ReceiptSummary, Rule, SecretMember, SecretOptions, Secrets, Unverified, is_origin,
+    ReceiptSummary, Rule, RunVerdict, SecretMember, SecretOptions, Secrets, Unverified, is_origin,
 };
 pub use archive_decisions::{ArchiveDecisions, KeptArchive};
 pub use blobs::{Blob, RegistryBlobs, TaggedImage, digest_prefix};
@@ -42,6 +43,7 @@ pub use chain::ChainPosition;
 pub use database_identity::DatabaseIdentity;
 pub use jobs::{Job, Jobs, PathPresence, SeriesJob, Standing};
 pub use lineage::{FIRST_LINEAGE, LastBackup, Lineages, Succession};
+pub use policy::Policy;
 pub use receipt::{Boot, CommandInfo, EncodingInfo, LockInfo, Machine, Receipt, Redundancy, SecretId, VerifiedBytes};
 pub use receipt_writing::{MAX_RECEIPT_BYTES, named_series};
 pub use rehearsal::{Prerequisite, RehearsalReport, RehearsedArchive, Restored, RestoredDatabase, RestoredTable, Step};

@@ -69,6 +69,9 @@ pub struct Facts {
     /// The codes of the signs that the user has declared harmless, by lowering them to `info`.
     #[serde(skip_serializing_if = "BTreeSet::is_empty")]
     pub harmless: BTreeSet<String>,
+    /// The `max-age` of each rule set that has one. An audit applies it when it reads the record.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub age_rules: Vec<AgeRule>,
     /// Whether the archive had only the vendor's check, in place of the rules of its product.
     #[serde(rename = "only_vendor_check", skip_serializing_if = "std::ops::Not::not")]
     pub has_only_vendor_check: bool,
@@ -84,6 +87,19 @@ pub struct Facts {
     /// The settings of that Swarm's overlay networks that are not the default, by their option of `docker swarm init`.
     #[serde(skip_serializing_if = "BTreeMap::is_empty")]
     pub swarm_network: BTreeMap<String, String>,
+}
+
+/// The `max-age` of a rule set, and the time of the backup according to that set.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+pub struct AgeRule {
+    /// The identifier of the rule set.
+    pub set: String,
+    /// The time of the backup, in seconds since 1970.
+    pub time: i64,
+    /// The age that it may have.
+    pub max_seconds: i64,
+    /// The severity of a greater age.
+    pub severity: veritar_core::code::Severity,
 }
 
 /// The Swarm configs with the settings of Interlock have this name, and a number after it.

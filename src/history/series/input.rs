@@ -45,7 +45,7 @@ impl<'a> From<&'a ArchiveRecord> for BackupFile<'a> {
             receipt: record.receipt.as_ref(),
             made: record.made,
             // A damaged archive may have lost its newest member. A directory has no other time.
-            newest_member: match (record.verdict, record.modified) {
+            newest_member: match (record.condition(), record.modified) {
                 (Overall::Fail, Some(_)) => None,
                 _ => record.newest_member,
             },

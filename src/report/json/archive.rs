@@ -15,8 +15,8 @@ use serde::Deserialize;
 use serde::de::IgnoredAny;
 use veritar_core::hex;
 use veritar_history::document::{
-    Accounts, ArchiveRecord, Compared, ContentChecks, Coverage, Inventory, Report, Rule, SecretMember, Secrets,
-    TextOrBytes, Tool,
+    Accounts, ArchiveRecord, Compared, ContentChecks, Coverage, Finding, Inventory, Report, Rule, SecretMember,
+    Secrets, TextOrBytes, Tool,
 };
 use veritar_rule::AppliedRuleSet;
 use veritar_verify::{ByteCounts, Comparison, Layer, MemberCounts, Verification};
@@ -87,7 +87,11 @@ fn outcome_record(outcome: &Verification) -> ArchiveRecord {
         relaxed: outcome.relaxed.clone(),
         rules: outcome.rules.iter().map(rule).collect(),
         unapplied_rules: outcome.contents.unapplied_rules.clone(),
-        findings: outcome.findings.iter().map(Into::into).collect(),
+        findings: outcome
+            .findings
+            .iter()
+            .map(|finding| Finding { policy: outcome.contents.policy.of(finding), ..finding.into() })
+            .collect(),
         coverage: outcome.coverage.iter().map(coverage).collect(),
         ..ArchiveRecord::default()
     }

@@ -138,7 +138,12 @@ impl Sink for Verifier<'_> {
     }
 
     fn directory_listing(&mut self, bytes: &[u8]) {
-        self.facts.add_listing(bytes, self.survey.as_deref_mut());
+        self.facts.add_listing(bytes, |directory, name| {
+            self.evaluator.add_unchanged(directory, name);
+            if let Some(survey) = &mut self.survey {
+                survey.add_unchanged(directory, name);
+            }
+        });
         if let Some(recorder) = &mut self.recorder {
             recorder.directory_listing(bytes);
         }

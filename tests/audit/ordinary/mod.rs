@@ -12,6 +12,7 @@ mod losses;
 mod mail;
 mod memory;
 mod model;
+mod policy;
 mod real_programs;
 mod schedules;
 mod sqlite_logs;
@@ -39,7 +40,16 @@ fn three_nights_and(script: &str) -> Shell {
 /// Returns the exit code and the JSON report of a command.
 fn json_of(shell: &Shell, command: &str) -> (i32, Value) {
     let (exit, out, errors) = shell.run(&format!("{command} --format json"));
-    (exit, serde_json::from_str(&out).unwrap_or_else(|_| panic!("{command}: {out}{errors}")))
+    let report = serde_json::from_str(&out).unwrap_or_else(|_| panic!("{command}: {out}{errors}"));
+    let is_plain_audit = command.starts_with("veritar audit ") && !command.contains([';', '|', '\n']);
+    if support::by_tier(false, true)
+        && is_plain_audit
+        && !command.contains("--results")
+        && !command.contains("--fail-on")
+    {
+        policy::assert_steps_are_stable(shell, command);
+    }
+    (exit, report)
 }
 
 fn audit(shell: &Shell, options: &str) -> (i32, Value) {

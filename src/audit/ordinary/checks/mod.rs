@@ -5,6 +5,7 @@
 
 mod age;
 mod older;
+mod policy;
 mod rehearsals;
 mod stated;
 
@@ -26,8 +27,6 @@ use crate::losses;
 use crate::observations::Observations;
 use crate::options::AuditOptions;
 use crate::readiness::Readiness;
-use crate::readiness::{MAX_REPEATED, repeated};
-use crate::record::asks_for_chain;
 use crate::run_warnings::run_warnings;
 
 /// The newest archive, and the archives that it builds on, were read completely and have no damage.
@@ -243,7 +242,8 @@ impl<'a> Checks<'a> {
         {
             self.check_compression(position, newest, record);
             self.report_links(newest, record);
-            self.repeat_warnings(newest, record);
+            self.apply_policy(position, newest, record);
+            self.report_lack_of_rules(record);
         }
         Some(Evidence(intact?, recent?, size?, ordinary?))
     }
@@ -510,19 +510,7 @@ impl<'a> Checks<'a> {
         self.add(finding(&code::AUDIT_INCOMPRESSIBLE, message));
     }
 
-    /// Copies the warnings about the newest archive, and says if no rules have checked that it is complete.
-    fn repeat_warnings(&mut self, newest: &Backup, record: &ArchiveRecord) {
-        let name = newest.name();
-        let warnings = record.problems().filter(|finding| finding.severity == Severity::Warning);
-        let warnings = warnings.filter(|finding| !asks_for_chain(finding));
-        // Many warnings with one code must not hide another, because only that one may be alarming.
-        let mut codes = BTreeSet::new();
-        for (position, warning) in warnings.enumerate() {
-            let is_new_code = codes.insert(&warning.code);
-            if position < MAX_REPEATED || (is_new_code && warning.kind().is_about_lost_data()) {
-                self.findings.push(repeated(warning, &name));
-            }
-        }
+    fn report_lack_of_rules(&mut self, record: &ArchiveRecord) {
         let has_requirements = self.group.table.is_some_and(|table| !table.required.is_empty());
         if !has_requirements && record.rules.iter().all(|rules| rules.product == "any") {
             let message = "completeness was not checked, because no rules match this backup".to_owned();
@@ -533,19 +521,20 @@ impl<'a> Checks<'a> {
     /// Returns the positions of the archives that restore the newest good backup.
     fn choose_restore(&self) -> Vec<usize> {
         let is_error = |code| self.options.severities.get(code).is_none_or(|severity| severity == Severity::Error);
-        let mut best = None;
+        let mut candidates = Vec::new();
         for (position, backup) in self.backups.iter().enumerate().rev() {
             let Ok(full) = self.chain(position) else { continue };
             let lacks_files = self.backups.get(full).is_some_and(|full| self.may_lack_old_files(full));
             let has_shrunk = is_error(&code::AUDIT_NEWEST_SHRUNK) && (lacks_files || self.shrinkage(full).is_some());
             let has_failed = is_error(&code::AUDIT_REHEARSAL_FAILED) && self.has_failed_rehearsal(backup);
-            if !has_shrunk && !has_failed && !is_in_future(backup, self.options) {
-                best = Some(position);
+            let is_doubtful = has_shrunk || has_failed || is_in_future(backup, self.options);
+            candidates.push(((is_doubtful, backup.breach.is_some()), position));
+            if !is_doubtful && backup.breach.is_none() {
                 break;
             }
-            // After a disaster, a doubtful backup is better than none. The findings say what is wrong with it.
-            best.get_or_insert(position);
         }
+        // After a disaster, any backup is better than none. The findings say what is wrong with it.
+        let best = candidates.into_iter().min_by_key(|(faults, _)| *faults).map(|(_, position)| position);
         let mut chain: Vec<usize> = best.into_iter().flat_map(|best| self.links(best)).map(|(link, _)| link).collect();
         chain.reverse();
         chain

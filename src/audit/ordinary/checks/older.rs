@@ -57,7 +57,7 @@ impl Checks<'_> {
     /// Whether the file is left over from a split archive that was intact, and has lost its first part.
     fn was_part_of_intact(&self, backup: &Backup) -> bool {
         let (directory, name) = (parent_path_str(&backup.path), base_name_str(&backup.path));
-        let mut gone = self.records.iter().filter(|record| record.is_deleted && record.verdict != Overall::Fail);
+        let mut gone = self.records.iter().filter(|record| record.is_deleted && record.condition() != Overall::Fail);
         gone.any(|record| record.parts.iter().skip(1).any(|part| part == name) && record.directory() == directory)
     }
 }

@@ -12,6 +12,7 @@ use super::{
     ValueKind, comma_separated_values, directories, variable,
 };
 use crate::cli::args::help::with_command_groups;
+use crate::cli::args::typed_options::TypedOptions;
 use crate::cli::terminal::exit::CliError;
 
 /// A command line as the user typed it, before the settings of configuration files are added.
@@ -38,6 +39,15 @@ impl<P: Parser> TypedArgs<P> {
     /// Whether the command has options that configuration files can set.
     pub(crate) fn takes_settings(&self) -> bool {
         self.subcommand().definition.get_arguments().any(|option| setting_name(option).is_some())
+    }
+
+    pub(crate) fn options(&self) -> TypedOptions {
+        let TypedSubcommand { definition, matches, .. } = self.subcommand();
+        let is_typed = |option: &&Arg| {
+            let id = option.get_id().as_str();
+            matches.try_contains_id(id).is_ok() && matches.value_source(id) == Some(ValueSource::CommandLine)
+        };
+        TypedOptions(definition.get_arguments().filter(is_typed).filter_map(Arg::get_long).map(str::to_owned).collect())
     }
 
     /// Finds the innermost subcommand, such as `swarm` in `veritar backup swarm`.

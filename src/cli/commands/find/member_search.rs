@@ -24,6 +24,7 @@ use crate::cli::read::inspect::{self, Unreported};
 use crate::cli::read::member_source::{MemberSource, SavedListing, SourceKind};
 use crate::cli::read::stored::Stored;
 use crate::cli::terminal::exit::CliError;
+use crate::cli::terminal::output;
 
 /// The estimated memory that a member takes in addition to its path.
 const MEMBER_BYTES: u64 = 256;
@@ -108,6 +109,9 @@ impl MemberSearch {
                 let source = MemberSource::open(path)?;
                 if source.kind == SourceKind::Listing {
                     source.warn_if_signature_is_required(&options);
+                    if !self.inside.is_empty() {
+                        output::print_warning(&format!("--inside has no effect on the listing {path}"));
+                    }
                     return self.in_listing(path, source.into_listing()).map(Searched::Listing);
                 }
                 source.into_archive()

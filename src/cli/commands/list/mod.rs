@@ -29,6 +29,7 @@ use veritar_verify::{
 use crate::cli::args::archive_path::path_parser;
 use crate::cli::args::results::ResultsArgs;
 use crate::cli::args::secrets::Secrets;
+use crate::cli::args::typed_options::TypedOptions;
 use crate::cli::args::values::listed_hashes;
 use crate::cli::args::{CharsetArgs, ReadArgs, given_records, options};
 use crate::cli::read::archive_files::{ArchiveFiles, FileDigests};
@@ -163,8 +164,11 @@ pub(crate) enum ListFormat {
     Sha256sum,
 }
 
-pub(crate) fn run(args: &List) -> Result<Exit, CliError> {
+pub(crate) fn run(args: &List, given: &TypedOptions) -> Result<Exit, CliError> {
     check_format(args)?;
+    if args.format == ListFormat::Names {
+        given.warn_of_no_effect(&["hash"], "with --format names");
+    }
     let default_hash = if args.format == ListFormat::Sha256sum { "sha256" } else { "none" };
     let (hashes, legacy) = listed_hashes(args.hash.as_deref().unwrap_or(default_hash))?;
     let (file_hashes, file_legacy) = listed_hashes(args.archive_hash.as_deref().unwrap_or("none"))?;

@@ -34,7 +34,7 @@ use veritar_verify::{FoundArchives, UnusedRuleFiles};
 use crate::cli::args::archive_path::path_parser;
 use crate::cli::args::audit::{PartName, repeated_options};
 use crate::cli::args::secrets::{restore_options, typed_secret_options};
-use crate::cli::args::{CheckArgs, ReadArgs, options};
+use crate::cli::args::{CheckArgs, FailOn, ReadArgs, options};
 use crate::cli::args::{TableArgs, time_range};
 use crate::cli::read::audit_run::{self, AuditAttempt, AuditRun};
 use crate::cli::read::search;
@@ -255,7 +255,8 @@ fn new_plan(args: &RestoreArgs) -> Result<ControlFlow<Exit, Plan>, CliError> {
 
 /// Breaks with an exit code if the archive is flawed, unless the user accepts that. `--yes` is no answer to this.
 fn confirm_flaws(archive: &ArchiveRecord, args: &RestoreArgs) -> Result<ControlFlow<Exit>, CliError> {
-    let Some(codes) = flaws(archive) else { return Ok(ControlFlow::Continue(())) };
+    let fails_on_warning = args.checks.fail_on == Some(FailOn::Warning) && archive.problems().next().is_some();
+    let Some(codes) = flaws(archive).or(fails_on_warning.then(Vec::new)) else { return Ok(ControlFlow::Continue(())) };
     let name = escaped(archive.file_name().as_bytes());
     if args.yes {
         let remedy = match &codes[..] {

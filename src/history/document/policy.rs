@@ -1,0 +1,61 @@
+//! Separates the *condition* of an archive from *policy*.
+//!
+//! The condition says whether the archive is intact, authentic and complete. Policy is what the user demands beyond
+//! that: `--fail-on`, raised severities, their own rules, and age. The verdict of a record includes both.
+
+use schemars::JsonSchema;
+use serde::{Deserialize, Serialize};
+use veritar_core::code::{self, OnError, Severity};
+
+use super::{ArchiveRecord, Finding, Overall};
+
+/// Why a finding says nothing about the condition of the archive.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize, JsonSchema)]
+#[serde(rename_all = "kebab-case")]
+pub enum Policy {
+    /// A rule of the user asks for members, which another archive of a chain may have.
+    Missing,
+    /// The same, but tar's listings show that those members no longer exist.
+    Deleted,
+    /// Any other rule of the user, or a raised severity.
+    #[serde(other)]
+    Demand,
+}
+
+impl Finding {
+    /// Whether it is an error that does not come from policy.
+    pub fn is_defect(&self) -> bool {
+        self.severity == Severity::Error && self.policy.is_none() && self.code != code::RULE_TOO_OLD.id
+    }
+
+    /// Whether a rule of the user asks for members that this archive lacks.
+    pub fn is_about_presence(&self) -> bool {
+        matches!(self.policy, Some(Policy::Missing | Policy::Deleted))
+    }
+}
+
+impl ArchiveRecord {
+    /// Returns the verdict without policy.
+    pub fn condition(&self) -> Overall {
+        self.verdict_by(Finding::is_defect)
+    }
+
+    /// Returns the verdict that follows from the errors that `counts` selects.
+    pub fn verdict_by(&self, counts: impl Fn(&Finding) -> bool) -> Overall {
+        let errors = || self.findings.iter().filter(|finding| finding.severity == Severity::Error);
+        let has_warnings = self.findings.iter().any(|finding| finding.severity == Severity::Warning);
+        let fails_on_warnings = self.verdict == Overall::Fail && has_warnings && errors().next().is_none();
+        if self.error.is_some() || (errors().all(&counts) && !fails_on_warnings) {
+            return self.verdict;
+        }
+
+        let mut verdict = Overall::Pass;
+        for error in errors().filter(|error| counts(error)) {
+            match code::find(&error.code).map(|code| code.on_error) {
+                Some(OnError::Inconclusive) => verdict = Overall::Inconclusive,
+                _ => return Overall::Fail,
+            }
+        }
+        verdict
+    }
+}
