@@ -374,6 +374,6 @@ fn increments_are_published_despite_strict_options() {
     let site = site();
     site.write("own.toml", b"[[entry]]\npath = 'app/env'");
     run(&site, "for n in 1 2; do night --fail-on warning -- tar -g state -c app; done");
-    let night = "night --rules own.toml --level incremental -- tar -g state -c app";
+    let night = "night --rules own.toml -- tar -g state -c app";
     run(&site, &format!("{night}; rm app/env; refused {night}"));
 }

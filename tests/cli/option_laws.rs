@@ -133,7 +133,7 @@ fn asking_for_more_never_checks_less() {
             line += &format!(" --{name} {value}");
             let after = result(&shell, &line);
             assert!(before.0 == 0 || after.0 != 0, "{line}");
-            // An archive that is not authentic is not compared with others.
+            // These make the newest archive unusable, which replaces the findings about its size.
             let changes_condition = ["certificate", "digest", "checksums"].contains(&name);
             assert!(changes_condition || before.1.is_subset(&after.1), "{line}: {before:?} {after:?}");
             before = after;

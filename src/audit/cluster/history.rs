@@ -8,7 +8,7 @@ use std::collections::BTreeMap;
 use jiff::Timestamp;
 use veritar_core::{Finding, escaped_short, human_bytes};
 use veritar_history::cluster::{AuditedArchive as _, PartKind};
-use veritar_history::document::{ArchiveRecord, Overall};
+use veritar_history::document::ArchiveRecord;
 use veritar_history::{ItemChoices, is_much_smaller, usual_size};
 
 use crate::losses::{self, Censuses};
@@ -70,7 +70,7 @@ impl<'a> ClusterHistory<'a> {
         let mut archives = archives.to_vec();
         archives.sort_by_key(|index| times.get(index));
         let archives = archives.into_iter().filter_map(|index| Some((index, records.get(index)?)));
-        let (indexes, passed) = archives.filter(|(_, record)| record.condition() == Overall::Pass).unzip();
+        let (indexes, passed) = archives.filter(|(_, record)| record.is_comparable()).unzip();
         Self { records, passed, indexes }
     }
 

@@ -254,7 +254,7 @@ pub(crate) fn schedule(
     let mut passed = times
         .keys()
         .filter_map(|index| records.get(*index))
-        .filter(|record| record.condition() == Overall::Pass && record.part() == Some(kind));
+        .filter(|record| record.is_comparable() && record.part() == Some(kind));
     // One backup and its failed attempts are no schedule.
     passed.nth(1)?;
     let mut positions: Vec<SeriesPosition<'_>> = times.iter().filter_map(position).collect();

@@ -23,6 +23,8 @@ pub(crate) struct Backup {
     /// The index of the record, or `None` if the file was not verified.
     pub(crate) record: Option<usize>,
     pub(crate) condition: Condition,
+    /// Whether its content and size are compared with those of other backups.
+    pub(super) is_comparable: bool,
     /// The first error from policy in the chain that ends with this backup.
     pub(crate) breach: Option<Breach>,
     /// The kind of the most serious warning about damaged or missing data. The archive can pass all the same.
@@ -194,6 +196,8 @@ impl Backup {
             false if record.is_some_and(is_empty_increment) => Condition::Intact,
             false => Condition::of(file),
         };
+        let is_comparable = condition == Condition::Intact
+            || (!is_unread && !file.is_rejected() && record.is_some_and(ArchiveRecord::is_comparable));
         let (index, bytes) = match file {
             File::Verified(index, record) => (Some(index), record.bytes),
             File::Skipped(file) => (None, file.bytes),
@@ -205,7 +209,8 @@ impl Backup {
         Self {
             path: path.to_owned(),
             record: index,
-            content_bytes: (condition == Condition::Intact).then_some(content_bytes),
+            is_comparable,
+            content_bytes: is_comparable.then_some(content_bytes),
             volatile_bytes: facts.volatile_bytes,
             condition,
             breach: None,

@@ -10,7 +10,7 @@ use serde::Serialize;
 use veritar_history::document::ArchiveRecord;
 use veritar_history::{Census, ChainLink, Item, ItemKind, Loss};
 
-use super::backup::{Backup, Condition};
+use super::backup::Backup;
 use crate::losses::{Censuses, MAX_NAMED};
 
 const MAX_BACKUPS: usize = 30;
@@ -55,10 +55,7 @@ pub(super) fn comparable<'b>(backups: &'b [Backup], records: &[ArchiveRecord]) -
         let facts = record.map(ArchiveRecord::facts).unwrap_or_default();
         !backup.is_incremental || facts.link == ChainLink::Incremental || facts.listing.is_some()
     };
-    backups
-        .iter()
-        .filter(|backup| backup.condition == Condition::Intact && !backup.is_copy && shows_all_files(backup))
-        .collect()
+    backups.iter().filter(|backup| backup.is_comparable && !backup.is_copy && shows_all_files(backup)).collect()
 }
 
 pub(crate) fn over_time(backups: &[&Backup], losses: &[Loss], censuses: Censuses<'_>) -> Option<SeriesContents> {

@@ -10,7 +10,7 @@ use veritar_core::{Finding, Location, code, escaped_short, parent_path_str};
 use veritar_history::ItemKind;
 use veritar_history::document::ArchiveRecord;
 
-use super::backup::{Backup, Condition};
+use super::backup::Backup;
 use crate::losses::Censuses;
 
 /// Data is frozen once it has been the same on this many further days with a backup.
@@ -39,7 +39,7 @@ enum Aspect {
 
 /// Returns a warning if the files, or a database, have frozen.
 pub(super) fn check(backups: &[Backup], records: &[ArchiveRecord], censuses: Censuses<'_>) -> Option<Finding> {
-    let intact = backups.iter().rev().filter(|backup| backup.condition == Condition::Intact);
+    let intact = backups.iter().rev().filter(|backup| backup.is_comparable);
     let mut runs: Vec<(Timestamp, &Backup)> = intact.filter_map(|backup| Some((backup.start()?, backup))).collect();
     runs.dedup_by(|(earlier, _), (later, _)| later.duration_since(*earlier) < MIN_INTERVAL);
     runs.truncate(MAX_RUNS);

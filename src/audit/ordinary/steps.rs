@@ -3,9 +3,9 @@
 use std::cmp::Reverse;
 use std::collections::BTreeMap;
 
-use veritar_core::{code, escaped_short};
+use veritar_core::escaped_short;
 use veritar_history::Loss;
-use veritar_history::document::{ArchiveRecord, Database, DumpScope};
+use veritar_history::document::{ArchiveRecord, Database, DumpScope, Finding};
 use veritar_steps::{DatabaseNames, SeriesRestore, Step};
 
 use super::{Backup, Condition, Series};
@@ -72,7 +72,7 @@ impl Series {
     fn recoveries(&self, records: &[ArchiveRecord]) -> BTreeMap<Vec<usize>, Vec<&Loss>> {
         let mut by_chain = BTreeMap::<_, Vec<_>>::new();
         for loss in self.unrestored_losses() {
-            let is_authentic = |archive: &&ArchiveRecord| !archive.has_problem(&code::OPENPGP_UNSIGNED);
+            let is_authentic = |archive: &&ArchiveRecord| !archive.findings.iter().any(Finding::doubts_only_origin);
             let Some(archive) = last_archive(loss, records).filter(is_authentic) else { continue };
             let index = records.iter().position(|record| std::ptr::eq(record, archive));
             let chain = self.chain_to(self.backups.iter().find(|backup| backup.record == index));

@@ -128,7 +128,7 @@ fn describe_history(series: &Series) -> String {
 /// Writes the row for one backup. It is never word-wrapped, but the path gets a line of its own if the row is too long.
 fn write_backup(out: &mut dyn TextWriter, label: &str, backup: &Backup) -> io::Result<()> {
     let (style, condition) = match &backup.condition {
-        Condition::Intact if !backup.passes() => (RED, "failed"),
+        Condition::Intact if !backup.passes() => (RED, "not passed"),
         Condition::Intact if backup.doubt == Some(FindingKind::Damaged) => (YELLOW, "possibly damaged"),
         Condition::Intact if backup.doubt.is_some() => (YELLOW, "possibly incomplete"),
         condition @ Condition::Intact => (GREEN, condition.as_str()),

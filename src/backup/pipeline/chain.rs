@@ -4,7 +4,7 @@ use jiff::{SignedDuration, Timestamp};
 use veritar_core::code::{self, Severity};
 use veritar_core::{Container, counted_as, escaped_short, shell_quoted};
 use veritar_history::document::{ChainPosition, Policy, Receipt, RunCode, RunFinding};
-use veritar_history::{ArchivedFiles, Level, MemberHashes};
+use veritar_history::{ArchivedFiles, ChainLink, Level, MemberHashes};
 use veritar_verify::Verification;
 
 use super::BackupOptions;
@@ -159,13 +159,18 @@ impl ChainWatch {
         if level.may_omit_unlisted_files { CensusUse::Ignore } else { CensusUse::Compare }
     }
 
-    /// Lets a stated increment lack the members that the user's rules require. After a quiet day, it has none.
+    /// Lets a certain increment lack the members that the user's rules require. A stated one may have none at all.
     pub(super) fn excuse_unchanged_files(&self, verified: &mut Verification) {
-        if self.stated != Some(Level::Incremental) {
+        let is_stated = self.stated == Some(Level::Incremental);
+        let continues_snapshot = || {
+            let snapshot = self.snapshot.as_ref().and_then(SnapshotFile::after_run);
+            verified.facts.link == ChainLink::Incremental && snapshot.is_some_and(|snapshot| snapshot.before.is_some())
+        };
+        if !is_stated && !continues_snapshot() {
             return;
         }
         for finding in &mut verified.outcome.findings {
-            let is_about_emptiness = [&code::TAR_NO_MEMBERS, &code::RULE_ENTRIES].contains(&finding.code);
+            let is_about_emptiness = is_stated && [&code::TAR_NO_MEMBERS, &code::RULE_ENTRIES].contains(&finding.code);
             if is_about_emptiness || verified.contents.policy.of(finding) == Some(Policy::Missing) {
                 finding.severity = Severity::Info;
             }

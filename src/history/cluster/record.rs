@@ -27,6 +27,9 @@ pub trait AuditedArchive {
     /// Whether its [condition](ArchiveRecord::condition) is good, apart from a lack of rules.
     fn is_intact(&self) -> bool;
 
+    /// Whether it is intact, apart from a missing signature. It then shows what later backups have lost.
+    fn is_comparable(&self) -> bool;
+
     /// Returns the time of the backup from the first source that has one: the archive's content, its receipt, its file
     /// name or, for a Swarm, its newest member.
     fn stated_time(&self) -> Option<BackupTime>;
@@ -38,6 +41,16 @@ pub trait AuditedArchive {
 /// Whether a finding only says that nothing shows the backup to be complete. A series makes up for that.
 pub fn doubts_only_completeness(finding: &Finding) -> bool {
     [code::RULES_NONE.id, code::SQL_NO_END.id].contains(&&*finding.code)
+}
+
+fn is_intact_by(record: &ArchiveRecord, is_defect: fn(&Finding) -> bool) -> bool {
+    let mut defects = record.findings.iter().filter(|finding| is_defect(finding)).peekable();
+    let lacks_only_rules = defects.peek().is_some() && defects.all(doubts_only_completeness);
+    match record.verdict_by(is_defect) {
+        Overall::Pass => true,
+        Overall::Inconclusive => lacks_only_rules && irregular_end(record).is_none(),
+        Overall::Fail | Overall::Error => false,
+    }
 }
 
 impl AuditedArchive for ArchiveRecord {
@@ -70,13 +83,11 @@ impl AuditedArchive for ArchiveRecord {
     }
 
     fn is_intact(&self) -> bool {
-        let mut defects = self.findings.iter().filter(|finding| finding.is_defect()).peekable();
-        let lacks_only_rules = defects.peek().is_some() && defects.all(doubts_only_completeness);
-        match self.condition() {
-            Overall::Pass => true,
-            Overall::Inconclusive => lacks_only_rules && irregular_end(self).is_none(),
-            Overall::Fail | Overall::Error => false,
-        }
+        is_intact_by(self, Finding::is_defect)
+    }
+
+    fn is_comparable(&self) -> bool {
+        is_intact_by(self, |finding| finding.is_defect() && !finding.doubts_only_origin())
     }
 
     fn lacks_only_rules(&self) -> bool {

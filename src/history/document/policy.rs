@@ -28,6 +28,11 @@ impl Finding {
         self.severity == Severity::Error && self.policy.is_none() && self.code != code::RULE_TOO_OLD.id
     }
 
+    /// Whether it only says that a signature which the user demands has not been found.
+    pub fn doubts_only_origin(&self) -> bool {
+        self.is_defect() && [code::OPENPGP_UNSIGNED.id, code::AUDIT_NOT_APPLIED.id].contains(&&*self.code)
+    }
+
     /// Whether a rule of the user asks for members that this archive lacks.
     pub fn is_about_presence(&self) -> bool {
         matches!(self.policy, Some(Policy::Missing | Policy::Deleted))

@@ -107,6 +107,10 @@ fn steps_never_use_an_unsigned_archive() {
     assert_eq!(days_in_steps(), [2]);
     shell.ok("rm b/*.sig");
     assert_eq!(days_in_steps(), [0; 0]);
+
+    // The unsigned archives still show the loss.
+    shell.ok("gpg --detach-sign b/shop-2030-01-04.tar.gz; gpgconf --kill gpg-agent");
+    assert_eq!((audit(&shell, "").0, days_in_steps()), (1, vec![4]));
 }
 
 #[test]
