@@ -164,7 +164,7 @@ impl EarlierBackups<'_> {
     }
 }
 
-/// What tar's snapshot file and its traces in the archive say.
+/// The evidence for the level that comes from tar's snapshot file and directory listings.
 struct SnapshotSigns<'a> {
     evidence: &'a LevelEvidence<'a>,
     earlier: &'a EarlierBackups<'a>,

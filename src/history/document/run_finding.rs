@@ -39,7 +39,7 @@ pub enum RunCode {
 pub struct RunFinding {
     /// Its kind.
     pub code: RunCode,
-    /// What it is about, such as a file. Without this field, the message is the subject.
+    /// The subject of the finding, such as a file. Without this field, the message is the subject.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     subject: Option<String>,
     /// The text for the user.
