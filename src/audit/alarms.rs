@@ -1,12 +1,12 @@
 //! Decides which warnings a quiet run prints.
 //!
-//! Every command prints those about damaged or missing data, unless the user has lowered them. An audit adds its own
-//! warnings that are more than advice.
+//! Every command prints those about damaged or missing data or about skipped checks, unless the user has lowered them.
+//! An audit adds its own warnings that are more than advice.
 
 use std::collections::BTreeSet;
 
 use veritar_core::code::{self, Code, Severity};
-use veritar_core::{Area, Finding, FindingKind};
+use veritar_core::{Area, Finding, FindingKind, is_skipped_check};
 use veritar_history::document::Database;
 use veritar_history::document::DatabaseKind::{PostgresCustom, PostgresDirectory, PostgresSql};
 use veritar_history::suggests_data_loss;
@@ -17,8 +17,8 @@ pub fn is_alarming(finding: &Finding, lowered: &[&Code]) -> bool {
     let is_about_job = finding.severity == Severity::Warning
         && Area::of(finding.code).is_about_several_backups()
         && finding.kind() != FindingKind::Advice;
-    let is_skipped_probe = finding.severity == Severity::Warning && *finding.code == code::PROBE_NOT_RUN;
-    (finding.warns_of_lost_data() || is_about_job || is_skipped_probe) && !lowered.contains(&finding.code)
+    let is_skipped = finding.severity == Severity::Warning && is_skipped_check(finding.code);
+    (finding.warns_of_lost_data() || is_about_job || is_skipped) && !lowered.contains(&finding.code)
 }
 
 /// Whether a finding warns that the newest backup has lost data. An audit prints that on every run, while it repeats

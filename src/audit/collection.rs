@@ -164,6 +164,7 @@ impl<'a> BackupCollection<'a> {
         let members = &|name: &str| sources.members?(archives.get(name)?);
         let details = AuditDetails { records: &records, packed: &packed, members };
         let mut audit = audit_with(&records, &observed, &options, &details);
+        packed.check_reads()?;
 
         if let Some(results) = sources.results {
             let candidates = forgettable.keys().copied().collect();
@@ -171,6 +172,7 @@ impl<'a> BackupCollection<'a> {
                 dispensable_records(&records, &observed, &candidates, &options, &|index| packed.census(index));
             let positions: Vec<usize> =
                 dispensable.iter().filter_map(|index| forgettable.get(index).copied()).collect();
+            packed.check_reads()?;
             results.tidy(&gone, &positions, named, &found);
         }
         let store_error = sources.results.and_then(Results::take_error);

@@ -12,7 +12,7 @@ pub(crate) struct NoMemberList;
 /// The facts that the summary of a record lacks. Each method takes the index of the record, and returns `None` if the
 /// fact is unknown.
 pub(crate) trait Details {
-    /// Returns all facts.
+    /// Returns all facts. Only [`Self::census`] has the items of a large census.
     fn facts(&self, index: usize) -> Option<Facts>;
 
     /// Returns the census.

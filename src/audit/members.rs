@@ -1,24 +1,27 @@
-//! Gives an audit the members of its newest archives: from the catalog or, without one, from lists in memory.
+//! Gives an audit the members of its newest archives: from the catalog or, without one, from spooled lists.
 
 use std::cell::RefCell;
 use std::collections::BTreeMap;
-use std::io::{self, Cursor, Write};
+use std::io::{self, Write};
 use std::ops::ControlFlow;
 use std::sync::atomic::{AtomicUsize, Ordering};
 use std::sync::{Arc, OnceLock};
 
 use veritar_core::{EntryKind, UsedSecret};
 use veritar_history::document::ArchiveRecord;
-use veritar_history::{BackupFile, Essentials, Facts, Grouping};
-use veritar_io::ArchivePath;
+use veritar_history::{BackupFile, Census, Essentials, Facts, Grouping};
+use veritar_io::{ArchivePath, Spool, SpooledPiece};
 use veritar_verify::{ListTarget, ListedFile, PendingList, StoredList, StoredMember};
 
 use crate::details::{Details, NoMemberList, ReceiveFile};
 use crate::ordinary::COMPARED_BACKUPS;
 use crate::packed::PackedRecords;
 
-/// All lists in memory take at most this much. That is enough for about three million members.
-const MAX_HELD_BYTES: usize = 128 << 20;
+/// All lists take at most this much. That is enough for about twelve million members.
+const MAX_HELD_BYTES: usize = 512 << 20;
+
+/// The limit for the case that no temporary file can be written.
+const MAX_MEMORY_BYTES: usize = 128 << 20;
 
 /// The lists of the archives whose members an audit without stored results compares.
 #[derive(Default)]
@@ -26,12 +29,13 @@ pub struct HeldLists(BTreeMap<String, HeldList>);
 
 #[derive(Debug, Clone)]
 struct HeldList {
-    published: Arc<OnceLock<Arc<[u8]>>>,
+    spool: Spool,
+    published: Arc<OnceLock<Vec<SpooledPiece>>>,
     /// The size of all lists of the audit.
     total_bytes: Arc<AtomicUsize>,
 }
 
-struct GrowingList(HeldList, Vec<u8>);
+struct GrowingList(HeldList, Vec<SpooledPiece>);
 
 impl HeldLists {
     /// Makes room for the newest `archives` of each series, as far as their names and times show those.
@@ -46,7 +50,9 @@ impl HeldLists {
         let all_series = grouping.series(&files, jiff::Timestamp::now());
         let newest = all_series.iter().filter_map(|series| series.backups.last_chunk::<COMPARED_BACKUPS>()).flatten();
         let total_bytes = Arc::<AtomicUsize>::default();
-        let empty_list = || HeldList { published: Arc::default(), total_bytes: Arc::clone(&total_bytes) };
+        let spool = Spool::default();
+        let empty_list =
+            || HeldList { spool: spool.clone(), published: Arc::default(), total_bytes: Arc::clone(&total_bytes) };
         Self(newest.map(|backup| (names[backup.index].clone(), empty_list())).collect())
     }
 
@@ -57,8 +63,9 @@ impl HeldLists {
 
     /// Returns the members that were recorded there.
     pub fn members(&self, archive: &ArchivePath) -> Option<StoredList> {
-        let bytes = Arc::clone(self.0.get(&archive.name())?.published.get()?);
-        Some(StoredList::new(archive.name(), ListedFile::default(), Box::new(Cursor::new(bytes))))
+        let list = self.0.get(&archive.name())?;
+        let reader = list.spool.reader(list.published.get()?.clone());
+        Some(StoredList::new(archive.name(), ListedFile::default(), Box::new(reader)))
     }
 }
 
@@ -70,10 +77,12 @@ impl ListTarget for HeldList {
 
 impl Write for GrowingList {
     fn write(&mut self, bytes: &[u8]) -> io::Result<usize> {
-        if self.0.total_bytes.fetch_add(bytes.len(), Ordering::Relaxed) > MAX_HELD_BYTES {
+        let total_bytes = self.0.total_bytes.fetch_add(bytes.len(), Ordering::Relaxed);
+        if total_bytes > MAX_HELD_BYTES || self.0.spool.memory_bytes() > MAX_MEMORY_BYTES {
             return Err(io::ErrorKind::OutOfMemory.into());
         }
-        self.1.write(bytes)
+        self.1.push(self.0.spool.append(bytes));
+        Ok(bytes.len())
     }
 
     fn flush(&mut self) -> io::Result<()> {
@@ -83,7 +92,7 @@ impl Write for GrowingList {
 
 impl PendingList for GrowingList {
     fn publish(self: Box<Self>, _file: ListedFile) {
-        let _ = self.0.published.set(self.1.into());
+        let _ = self.0.published.set(self.1);
     }
 }
 
@@ -98,6 +107,10 @@ pub(crate) struct AuditDetails<'a> {
 impl Details for AuditDetails<'_> {
     fn facts(&self, index: usize) -> Option<Facts> {
         self.packed.facts(index)
+    }
+
+    fn census(&self, index: usize) -> Option<Census> {
+        self.packed.census(index)
     }
 
     fn essentials(&self, index: usize) -> Option<Essentials> {

@@ -5,12 +5,11 @@
 //!
 //! The record of a registry's backup also lists its *blobs*, which are the layers and other files of its images.
 //!
-//! All records go into a single buffer. Small long-lived allocations would fragment the heap between the decoders'
+//! All records go into a single spool. Small long-lived allocations would fragment the heap between the decoders'
 //! large buffers, which was measured to cost 30 KB per archive.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::io;
-use std::ops::Range;
 
 use lz4_flex::block::{compress_prepend_size_with_dict, decompress_size_prepended_with_dict};
 use serde::Deserialize;
@@ -19,6 +18,7 @@ use veritar_core::code::Severity;
 use veritar_history::cluster::PartKind;
 use veritar_history::document::{ArchiveRecord, Finding, Layer, RegistryBlobs, Rule};
 use veritar_history::{Census, Essentials, Facts, RequiredFiles};
+use veritar_io::{Spool, SpooledPiece};
 
 use crate::assessment::Audit;
 use crate::ordinary::Series;
@@ -29,22 +29,36 @@ use crate::record::without_secret_names;
 /// compress and the summary needs them anyway.
 const MAX_PACKED_BLOBS: usize = 100;
 
+/// A census with more items is packed apart from its record.
+const MAX_INLINE_ITEMS: usize = 1024;
+
+/// Returns the census if it is large. The record keeps one without items, which still says whether names are secret.
+fn take_large_census(record: &mut ArchiveRecord) -> Option<Census> {
+    let own = record.facts.as_mut()?.census.as_deref_mut().filter(|census| census.items.len() > MAX_INLINE_ITEMS)?;
+    let census = std::mem::take(own);
+    own.is_confidential = census.is_confidential;
+    Some(census)
+}
+
 /// A collection of records, stored as LZ4-compressed JSON.
 #[derive(Debug, Default)]
 pub struct PackedRecords {
-    bytes: Vec<u8>,
+    spool: Spool,
     /// The compression dictionaries, one for each rule set, which is the description of one product's backups. Records
     /// of the same rule set share most of their text, so the first one serves as the dictionary for the others.
     dictionaries: Vec<Vec<u8>>,
     dictionary_by_rule_set: BTreeMap<String, usize>,
     /// The locations of the records, in the order of their summaries.
     listed: Vec<PackedRecord>,
+    read_error: std::sync::OnceLock<String>,
 }
 
 /// The location of one record in a [`PackedRecords`].
 #[derive(Debug)]
 pub struct PackedRecord {
-    bytes: Range<usize>,
+    bytes: SpooledPiece,
+    /// The census can be much larger than the rest, which is needed more often.
+    census: Option<SpooledPiece>,
     /// The index of the dictionary that the record was compressed with.
     dictionary: usize,
     /// The lists of blobs, if they are too long to compress. [`PackedRecords::push`] moves them out.
@@ -60,6 +74,9 @@ impl PackedRecords {
             blobs.stored.len() + image_blobs + blobs.unused.len() + blobs.optional.len() > MAX_PACKED_BLOBS
         };
         let blobs = record.blobs.take_if(is_long).map(Box::new);
+        let census = take_large_census(&mut record);
+        let census_json = census.map(|census| serde_json::to_vec(&census).unwrap_or_default());
+        let census = census_json.map(|json| self.spool.append(&compress_prepend_size_with_dict(&json, &[])));
 
         // If serialisation fails, the empty text makes unpacking fail, which reports the error.
         let json = serde_json::to_vec(&record).unwrap_or_default();
@@ -69,9 +86,8 @@ impl PackedRecords {
             self.dictionaries.len() - 1
         });
 
-        let start = self.bytes.len();
-        self.bytes.extend(compress_prepend_size_with_dict(&json, self.dictionary(dictionary)));
-        PackedRecord { bytes: start..self.bytes.len(), dictionary, blobs }
+        let bytes = self.spool.append(&compress_prepend_size_with_dict(&json, self.dictionary(dictionary)));
+        PackedRecord { bytes, census, dictionary, blobs }
     }
 
     /// Assigns the next index to a record, and returns it unpacked so that the caller can [summarize] it.
@@ -85,8 +101,21 @@ impl PackedRecords {
         Ok(ArchiveRecord { blobs, ..record })
     }
 
+    /// Like [`Self::whole`], but with a census of any size.
+    ///
+    /// # Errors
+    /// Fails if the record cannot be read.
+    pub fn whole_with_census(&self, index: usize, summary: &ArchiveRecord) -> io::Result<ArchiveRecord> {
+        let mut record = self.whole(index, summary)?;
+        if let (Some(facts), Some(census)) = (&mut record.facts, self.large_census(index)) {
+            facts.census = Some(Box::new(census?));
+        }
+        Ok(record)
+    }
+
     /// Returns the full record at `index`. Some fields, such as the receipt, are filled in only after packing, so they
-    /// are copied from `summary`. The lists of blobs are left out, because the summary has them.
+    /// are copied from `summary`. The lists of blobs are left out, because the summary has them, and so is a large
+    /// census.
     ///
     /// # Errors
     /// Fails if no record has this index.
@@ -125,7 +154,19 @@ impl PackedRecords {
 
     /// Returns the census in the record at `index`.
     pub(crate) fn census(&self, index: usize) -> Option<Census> {
-        self.facts(index)?.census.map(|census| *census)
+        match self.large_census(index) {
+            Some(census) => census.ok(),
+            None => self.facts(index)?.census.map(|census| *census),
+        }
+    }
+
+    fn large_census(&self, index: usize) -> Option<io::Result<Census>> {
+        Some(self.read(self.listed.get(index)?.census.as_ref()?, &[]))
+    }
+
+    /// Fails if any record could not be read back, so that a comparison may have lacked it.
+    pub(crate) fn check_reads(&self) -> io::Result<()> {
+        self.read_error.get().map_or(Ok(()), |message| Err(io::Error::other(message.clone())))
     }
 
     /// Returns the essential files in the record at `index`.
@@ -143,9 +184,14 @@ impl PackedRecords {
     }
 
     fn unpack<T: DeserializeOwned>(&self, packed: &PackedRecord) -> io::Result<T> {
-        let bytes = self.bytes.get(packed.bytes.clone()).unwrap_or_default();
-        let json = decompress_size_prepended_with_dict(bytes, self.dictionary(packed.dictionary));
-        Ok(serde_json::from_slice(&json.map_err(io::Error::other)?)?)
+        self.read(&packed.bytes, self.dictionary(packed.dictionary))
+    }
+
+    fn read<T: DeserializeOwned>(&self, piece: &SpooledPiece, dictionary: &[u8]) -> io::Result<T> {
+        let unpack = |bytes: Vec<u8>| decompress_size_prepended_with_dict(&bytes, dictionary).map_err(io::Error::other);
+        let json = self.spool.read(piece).and_then(unpack);
+        let json = json.inspect_err(|error| _ = self.read_error.set(format!("in a temporary file: {error}")))?;
+        Ok(serde_json::from_slice(&json)?)
     }
 
     fn dictionary(&self, index: usize) -> &[u8] {
@@ -155,13 +201,13 @@ impl PackedRecords {
 
 /// Keeps the first [`MAX_REPEATED`] errors and as many warnings, because an audit copies those into its report. It also
 /// keeps the first error and the first warning of every code, because the codes tell a damaged backup from a
-/// file that is no backup at all.
-fn essential_findings(mut findings: Vec<Finding>) -> Vec<Finding> {
+/// file that is no backup at all. The other errors and warnings are counted.
+fn take_essential_findings(record: &mut ArchiveRecord) -> Vec<Finding> {
     let mut errors = 0;
     let mut warnings = 0;
     let mut error_codes = BTreeSet::new();
     let mut warning_codes = BTreeSet::new();
-    findings.retain(|finding| match finding.severity {
+    let (findings, others): (Vec<_>, Vec<_>) = record.findings.drain(..).partition(|finding| match finding.severity {
         // The archives of a chain are compared by the rules that they do not meet.
         _ if finding.is_about_presence() => true,
         Severity::Error => {
@@ -176,6 +222,9 @@ fn essential_findings(mut findings: Vec<Finding>) -> Vec<Finding> {
         }
         Severity::Info => false,
     });
+    for finding in others.into_iter().filter(|finding| finding.severity > Severity::Info) {
+        record.add_unlisted(finding.code.to_string(), finding.severity);
+    }
     findings
 }
 
@@ -198,7 +247,7 @@ pub fn summarize(mut record: ArchiveRecord) -> ArchiveRecord {
         }
     }
     let facts = Some(Facts { packaging: Some(record.packaging().into_owned()), ..record.facts().into_owned() });
-    let mut findings = essential_findings(record.findings);
+    let mut findings = take_essential_findings(&mut record);
     findings.shrink_to_fit();
     let without_texts = |Rule { id, product, captures, .. }| Rule { id, product, captures, ..Rule::default() };
     let mut rules: Vec<Rule> = record.rules.into_iter().map(without_texts).collect();
@@ -221,6 +270,7 @@ pub fn summarize(mut record: ArchiveRecord) -> ArchiveRecord {
         layers,
         secrets: None,
         relaxed: Vec::new(),
+        skipped: Vec::new(),
         coverage: Vec::new(),
         ..record
     }

@@ -1,9 +1,10 @@
 //! Defines the verdict of an audit, and repeats the findings of archives that explain it.
 
+use std::collections::BTreeSet;
 use std::fmt;
 
 use veritar_core::code::{self, OnError, Severity};
-use veritar_core::{Finding, Location};
+use veritar_core::{Finding, Location, is_skipped_check};
 use veritar_history::document;
 
 /// The verdict on one or several clusters or series. A worse verdict compares as greater.
@@ -49,6 +50,14 @@ impl fmt::Display for Readiness {
 /// The audit repeats at most this many errors of an archive, and as many warnings. The archive's own report lists all
 /// findings.
 pub(crate) const MAX_REPEATED: usize = 5;
+
+/// Whether an audit repeats a finding that follows this many `earlier` ones, which had these `codes`. Many warnings
+/// with one code must not hide another, because only that one may be alarming.
+pub(crate) fn is_repeated(finding: &document::Finding, earlier: usize, codes: &mut BTreeSet<String>) -> bool {
+    let is_new_code = codes.insert(finding.code.to_string());
+    let is_alarming = finding.kind().is_about_lost_data() || code::find(&finding.code).is_some_and(is_skipped_check);
+    earlier < MAX_REPEATED || (is_new_code && is_alarming && finding.severity == Severity::Warning)
+}
 
 /// Converts a finding about an archive into a finding of the audit, whose message begins with `subject`.
 pub(crate) fn repeated(finding: &document::Finding, subject: &str) -> Finding {

@@ -1,7 +1,7 @@
 //! Prepares records for an audit, and describes the archives that are decayed, flawed or doubtful.
 
 use veritar_core::code::{self, Code, Severity};
-use veritar_core::{Location, escaped_short};
+use veritar_core::{Location, escaped_short, to_u64};
 use veritar_history::cluster::{AuditedArchive as _, PartKind};
 use veritar_history::document::{ArchiveRecord, Finding};
 use veritar_history::{BackupFile, Facts};
@@ -63,8 +63,12 @@ pub(crate) fn describe_flaws(record: &ArchiveRecord) -> Option<String> {
     let first_of = |code: &&Code| record.problems().find(|problem| problem.code == code.id);
     let examples: Vec<String> = codes.iter().filter_map(first_of).map(Finding::summary).collect();
     let name = escaped_short(record.file_name().as_bytes());
+    let errors = match record.count_findings(Severity::Error) {
+        count if count > to_u64(examples.len()) => format!("{count} errors"),
+        _ => "errors".to_owned(),
+    };
     (!examples.is_empty())
-        .then(|| format!(". No backup passes, so the steps use {name}. Its errors include: {}", examples.join("; ")))
+        .then(|| format!(". No backup passes, so the steps use {name}. Its {errors} include: {}", examples.join("; ")))
 }
 
 /// Returns further sentences that offer a flawed archive in place of an older one that passes.

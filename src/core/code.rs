@@ -253,6 +253,14 @@ codes! {
         "a safety limit was reached",
         "veritar stopped reading at the limit, and checked nothing after that point. The limits protect against malicious archives, but a few legitimate archives exceed them too.",
         "If you trust the archive, use `--limit NAME=VALUE` to raise the limit that the finding's message names.";
+    LIMIT_SKIPPED = "limit/skipped", Unchecked, Warning, Inconclusive,
+        "a check was skipped because of a limit",
+        "veritar has read the rest of the archive. Damage that only the skipped check would show has gone unnoticed.",
+        "If the message names a limit, raise it with `--limit NAME=VALUE`. To do without the check, use `--severity limit/skipped=info`.";
+    LIMIT_ITEMS = "limit/items", Unchecked, Warning, Inconclusive,
+        "the backup has too many items to watch each for loss",
+        "If a later backup lacks one of the unwatched items, veritar does not report that, and retention does not keep its last copy. The check for damage is not affected.",
+        "Divide the data among several backups. To accept the limit, use `--severity limit/items=info`.";
     LIMIT_FINDINGS = "limit/findings", Advice, Info, Fail,
         "further findings with this code are not listed",
         "A damaged archive can cause the same finding a million times, so veritar lists only a limited number of findings for each code.",

@@ -120,56 +120,105 @@ pub fn sort_by_location(findings: &mut [Finding]) {
 pub struct CappedFindings {
     limit: u64,
     kept: Vec<Finding>,
-    counts: Vec<FindingCount>,
+    listed: FindingCounts,
+    unlisted: FindingCounts,
 }
 
-/// The number of findings with one code and severity, including those that were not kept.
-#[derive(Debug)]
-struct FindingCount {
-    code: &'static Code,
-    severity: Severity,
-    count: u64,
+/// The number of findings for each code and severity.
+#[derive(Debug, Clone, Default, PartialEq, Eq)]
+pub struct FindingCounts(Vec<(&'static Code, Severity, u64)>);
+
+impl FindingCounts {
+    /// Counts `number` more findings.
+    pub fn add(&mut self, code: &'static Code, severity: Severity, number: u64) {
+        match self.0.binary_search_by_key(&(code.id, severity), |(code, severity, _)| (code.id, *severity)) {
+            Ok(index) => {
+                if let Some((.., count)) = self.0.get_mut(index) {
+                    *count = count.saturating_add(number);
+                }
+            }
+            Err(index) if number > 0 => self.0.insert(index, (code, severity, number)),
+            Err(_) => {}
+        }
+    }
+
+    /// Adds all counts of `other`.
+    pub fn merge(&mut self, other: &Self) {
+        for (code, severity, count) in other.iter() {
+            self.add(code, severity, count);
+        }
+    }
+
+    /// Returns the counts in the order of their codes.
+    pub fn iter(&self) -> impl Iterator<Item = (&'static Code, Severity, u64)> {
+        self.0.iter().copied()
+    }
+
+    /// Returns the count for one code and severity.
+    #[must_use]
+    pub fn get(&self, code: &Code, severity: Severity) -> u64 {
+        self.iter().find(|own| (own.0.id, own.1) == (code.id, severity)).map_or(0, |(.., count)| count)
+    }
+
+    /// Returns the number of all findings with this severity.
+    #[must_use]
+    pub fn total(&self, severity: Severity) -> u64 {
+        self.iter().filter(|(_, own, _)| *own == severity).fold(0, |sum, (.., count)| sum.saturating_add(count))
+    }
 }
 
 impl CappedFindings {
     /// Keeps at most `limit` findings of each code and severity, and always the first.
     #[must_use]
     pub fn new(limit: u64) -> Self {
-        Self { limit: limit.max(1), kept: Vec::new(), counts: Vec::new() }
+        let (listed, unlisted) = Default::default();
+        Self { limit: limit.max(1), kept: Vec::new(), listed, unlisted }
     }
 
     /// Whether there were no findings at all.
     #[must_use]
     pub fn is_empty(&self) -> bool {
-        self.counts.is_empty()
+        self.kept.is_empty() && self.unlisted.0.is_empty()
     }
 
     /// Whether there were findings of this severity.
     #[must_use]
     pub fn has(&self, severity: Severity) -> bool {
-        self.counts.iter().any(|counter| counter.severity == severity)
+        self.listed.total(severity) > 0 || self.unlisted.total(severity) > 0
     }
 
     /// Adds a finding. If the limit has been reached, the finding is only counted.
     pub fn add(&mut self, finding: Finding) {
-        if self.count(finding.code, finding.severity, 1) <= self.limit {
+        if self.listed.get(finding.code, finding.severity) < self.limit {
+            self.listed.add(finding.code, finding.severity, 1);
             self.kept.push(finding);
+        } else {
+            self.unlisted.add(finding.code, finding.severity, 1);
         }
     }
 
     /// Counts findings that the caller dropped itself.
     pub fn add_dropped(&mut self, code: &'static Code, severity: Severity, number: u64) {
-        self.count(code, severity, number);
+        self.unlisted.add(code, severity, number);
+    }
+
+    /// Returns the numbers of the findings that were only counted.
+    #[must_use]
+    pub fn unlisted(&self) -> &FindingCounts {
+        &self.unlisted
+    }
+
+    /// Returns the kept findings without any notes, and the numbers of the others.
+    #[must_use]
+    pub fn into_parts(self) -> (Vec<Finding>, FindingCounts) {
+        (self.kept, self.unlisted)
     }
 
     /// Returns the findings in the order they were added, followed by a note at `location` for each code that exceeded
     /// the limit.
     #[must_use]
     pub fn finish(mut self, location: &Location) -> Vec<Finding> {
-        self.counts.retain(|counter| counter.count > self.limit);
-        self.counts.sort_by_key(|counter| (counter.code.id, counter.severity));
-        for FindingCount { code, severity, count } in self.counts {
-            let dropped = count.saturating_sub(self.limit);
+        for (code, severity, dropped) in self.unlisted.iter() {
             let message = format!(
                 "{dropped} more {} findings ({}) not listed; --limit findings-per-code=N lists more",
                 code.id,
@@ -178,18 +227,6 @@ impl CappedFindings {
             self.kept.push(Finding::new(&code::LIMIT_FINDINGS, location.clone(), message));
         }
         self.kept
-    }
-
-    /// Counts `number` more findings, and returns the new total for their code and severity.
-    fn count(&mut self, code: &'static Code, severity: Severity, number: u64) -> u64 {
-        for counter in &mut self.counts {
-            if std::ptr::eq(counter.code, code) && counter.severity == severity {
-                counter.count = counter.count.saturating_add(number);
-                return counter.count;
-            }
-        }
-        self.counts.push(FindingCount { code, severity, count: number });
-        number
     }
 }
 

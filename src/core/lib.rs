@@ -54,6 +54,7 @@ mod openssl;
 mod padding;
 mod path;
 mod secret;
+mod skipped;
 mod text;
 
 pub use area::Area;
@@ -61,7 +62,7 @@ pub use budget::{Budget, DecoderMeter};
 pub use checksum::{ChecksumAlgorithm, ChecksumLine, ChecksumLines, ListedFile, unix_name};
 pub use condition::Condition;
 pub use entry::{Attribute, Entry, EntryKind, OtherTimes, Timestamp, UNKNOWN_SIZE, known_size, normalized};
-pub use finding::{CappedFindings, Finding, MAX_FAULTS_PER_CODE, sort_by_location, with_member};
+pub use finding::{CappedFindings, Finding, FindingCounts, MAX_FAULTS_PER_CODE, sort_by_location, with_member};
 pub use formats::{Container, LayerFormat, Protection};
 pub use hash_index::{HashIndex, KeyHash};
 pub use header_fields::{HeaderFields, Region, ToHeaderFields};
@@ -78,6 +79,7 @@ pub use openssl::{AesMode, DATA_KEY_SUFFIX, KeyDerivation, KeyDigest, OpensslOpt
 pub use padding::{MAX_RECORD_BYTES, is_record_padding, is_usual_record_padding};
 pub use path::{base_name, base_name_str, parent_path, parent_path_str, split_path};
 pub use secret::{ExpectedEncryption, KnownSecrets, Secret, SecretKind, SecretProvider, UsedSecret, before_secret};
+pub use skipped::{SkippedCheck, is_skipped_check};
 pub use tables::{TableSize, TableSizes};
 pub use text::{
     Charset, CharsetGuesser, ContentDecoder, DURATION_HELP, MAX_MESSAGE_LINES, TextDecoder, TextReader, bytes_from_hex,

@@ -242,8 +242,9 @@ limits! {
     /// Maximum number of keys, certificates and log files that veritar remembers in order to compare them with each
     /// other.
     evidence: "evidence" = 16 * KIB;
-    /// Maximum memory for the names and checksums of files that are compared with a checksum list. Each file takes
-    /// about 100 bytes.
+    /// Maximum memory for the names and checksums of files that are compared with a checksum list. Beyond 16 MiB,
+    /// they move to a temporary file, and count for an eighth of their size. The default is enough for about ten
+    /// million files, or for seven million with a `[[checksums]]` rule.
     checksum_bytes: "checksum-bytes" = 256 * MIB;
     /// Maximum number of certificates in one member. For comparison, the bundle of all public CAs has 150.
     certificates: "certificates" = 256;

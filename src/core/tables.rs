@@ -1,7 +1,7 @@
 //! Describes how much data the tables of a database have.
 
-/// A list keeps at most this many tables.
-const MAX_TABLES: usize = 1 << 15;
+/// A list keeps at most this many tables, which take about 35 MiB.
+const MAX_TABLES: usize = 1 << 18;
 
 /// Longer names are clipped. PostgreSQL and MySQL allow 64 characters for a schema and for a table.
 const MAX_NAME_BYTES: usize = 160;

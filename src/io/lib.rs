@@ -49,6 +49,7 @@ pub mod process;
 mod sha1;
 mod sha256;
 mod source;
+mod spool;
 #[cfg(feature = "tls")]
 mod tls;
 
@@ -67,5 +68,6 @@ pub use source::{
     chunk_channel, for_each_warm_piece, is_in_cold_storage, leading_zeros, modified_time, open_file, prefetch,
     touch_pages, whole_content, zeros,
 };
+pub use spool::{Spool, SpooledPiece};
 #[cfg(feature = "tls")]
 pub use tls::tls_provider;

@@ -8,15 +8,18 @@ use std::sync::Arc;
 
 use veritar_archive::SingleFile;
 use veritar_core::code::Severity;
-use veritar_core::{Limits, clipped_path, counted};
+use veritar_core::{FindingCounts, Limits, clipped_path, counted};
 
 use crate::by_content::damage_in;
 use crate::result::{ContentFault, ProbeResult};
 use crate::sqlite::{SqliteDatabases, TaggedMember};
 
-/// The first faulty members, up to this number, are all kept. A later member is kept only if it has a new kind of
+/// The first faulty members are all kept, up to this much memory. A later member is kept only if it has a new kind of
 /// fault. It then becomes the *representative* of all further members with that kind of fault, which are only counted.
-const MAX_MEMBERS: usize = 1000;
+const MAX_KEPT_BYTES: usize = 16 << 20;
+
+/// The memory for a fault and its later finding, apart from the path and the message.
+const FAULT_BYTES: usize = 512;
 
 /// The result of checking one member by its content.
 #[derive(Default)]
@@ -50,6 +53,9 @@ pub struct ContentResults<T> {
     faulty: Vec<FaultyMember<T>>,
     /// The number of faulty members that were dropped because a kept member represents them.
     omitted: u64,
+    /// The faults of those members.
+    omitted_faults: FindingCounts,
+    kept_bytes: usize,
     databases: SqliteDatabases<T>,
     /// The number of intact databases and dumps of each kind.
     complete: BTreeMap<&'static str, u64>,
@@ -58,7 +64,14 @@ pub struct ContentResults<T> {
 impl<T> ContentResults<T> {
     /// Creates an empty collection.
     pub fn new(limits: &Limits) -> Self {
-        Self { faulty: Vec::new(), omitted: 0, databases: SqliteDatabases::new(limits), complete: BTreeMap::new() }
+        Self {
+            faulty: Vec::new(),
+            omitted: 0,
+            omitted_faults: FindingCounts::default(),
+            kept_bytes: 0,
+            databases: SqliteDatabases::new(limits),
+            complete: BTreeMap::new(),
+        }
     }
 
     /// Adds a member. `tag` is returned with its faults.
@@ -95,10 +108,15 @@ impl<T> ContentResults<T> {
                 let count = self.complete.entry(kind).or_default();
                 *count = count.saturating_add(1);
             }
-        } else if self.faulty.len() < MAX_MEMBERS {
+        } else if self.kept_bytes < MAX_KEPT_BYTES {
+            let sizes = member.all_faults().flat_map(|fault| [FAULT_BYTES, member.path.len(), fault.message.len()]);
+            self.kept_bytes = sizes.fold(self.kept_bytes, usize::saturating_add);
             self.faulty.push(member);
         } else if member.all_faults().all(|fault| self.is_represented(fault)) {
             self.omitted = self.omitted.saturating_add(1);
+            for fault in member.all_faults() {
+                self.omitted_faults.add(fault.code, fault.severity.unwrap_or(fault.code.severity), 1);
+            }
         } else {
             // This member will represent later ones. The caller may use a tag to lower the severity of one member's
             // faults. Here, that would also play down the faults of the represented members, so the tag is removed.
@@ -109,7 +127,8 @@ impl<T> ContentResults<T> {
     /// Whether one of the representative members already has a fault with the same code and severity.
     fn is_represented(&self, fault: &ContentFault) -> bool {
         let severity = |fault: &ContentFault| -> Severity { fault.severity.unwrap_or(fault.code.severity) };
-        let mut known = self.faulty.iter().skip(MAX_MEMBERS).flat_map(FaultyMember::all_faults);
+        let representatives = self.faulty.iter().rev().take_while(|member| member.tag.is_none());
+        let mut known = representatives.flat_map(FaultyMember::all_faults);
         known.any(|known| std::ptr::eq(known.code, fault.code) && severity(known) == severity(fault))
     }
 
@@ -130,6 +149,11 @@ impl<T> ContentResults<T> {
     /// The number of further members that have the same kinds of faults as the returned ones.
     pub fn omitted(&self) -> u64 {
         self.omitted
+    }
+
+    /// Counts the faults of those members.
+    pub fn omitted_faults(&self) -> &FindingCounts {
+        &self.omitted_faults
     }
 
     /// Summarises the intact databases and dumps, as in `1 PostgreSQL dump and 2 SQLite databases`. Returns `None` if

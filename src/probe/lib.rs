@@ -85,8 +85,8 @@ mod text;
 pub use by_content::{EMPTY_FACT, damage_probe, database_log_probe, finds_all_damage, is_image_part, means_no_data};
 pub use catalog::{PROBES, find_probe, needs_file, reads_decoded_content};
 pub use checksums::{
-    ArchiveFiles, BackupPart, ChecksumComparison, ChecksumReport, EarlyFile, FileRow, IncidentalLists, UnhashedFile,
-    is_named_like_list, member_probe,
+    ArchiveFiles, BackupPart, ChecksumComparison, ChecksumReport, EarlyFile, IncidentalLists, is_named_like_list,
+    member_probe,
 };
 pub use content_buffer::ContentBuffer;
 pub use content_results::{CheckedContent, ContentResults, FaultyMember};

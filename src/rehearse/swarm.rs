@@ -233,10 +233,11 @@ fn read_objects(directory: &Path, limits: &Limits) -> Result<SwarmObjects, Failu
         .ok_or_else(|| not_restored("the key file does not contain the key for the Raft log"))?;
     let in_log = |reason: String| not_restored(format!("the Raft log cannot be read: {reason}"));
     if let Some(newest) = raft_files(directory, "snap")?.last() {
-        store.add_snapshot(&std::fs::read(newest).map_err(input_output)?).map_err(in_log)?;
+        store.add_snapshot(std::fs::read(newest).map_err(input_output)?).map_err(in_log)?;
     }
     for log in raft_files(directory, "wal")? {
-        store.add_log(&std::fs::read(log).map_err(input_output)?, limits).map_err(in_log)?;
+        let content = std::fs::read(log).map_err(input_output)?;
+        store.add_log(veritar_core::to_u64(content.len()), [content], limits).map_err(in_log)?;
     }
     store.finish().map_err(in_log)
 }

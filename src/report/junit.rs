@@ -6,6 +6,7 @@
 use std::fmt::Write as _;
 use std::io::{self, BufRead, Write};
 
+use veritar_core::code::Severity;
 use veritar_history::document::{ArchiveRecord, Overall};
 
 use crate::earlier::starts_with;
@@ -56,6 +57,10 @@ fn write_test_case(out: &mut dyn Write, archive: &ArchiveRecord) -> io::Result<(
     for finding in archive.problems().take(MAX_FINDINGS) {
         // Writing to a string cannot fail.
         let _ = writeln!(details, "{}", finding.explained());
+    }
+    let problems = archive.count_findings(Severity::Error).saturating_add(archive.count_findings(Severity::Warning));
+    if problems > veritar_core::to_u64(archive.problems().take(MAX_FINDINGS).count()) {
+        let _ = writeln!(details, "The archive has {problems} errors and warnings in all.");
     }
     let (code, message, details) = (escaped(code), escaped(&message), escaped(&details));
     writeln!(out, ">\n<{element} type=\"{code}\" message=\"{message}\">{details}</{element}>\n</testcase>")

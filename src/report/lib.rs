@@ -35,6 +35,7 @@
 
 mod archive_report;
 mod cause;
+mod counts;
 mod diff;
 mod directory_diff;
 mod earlier;

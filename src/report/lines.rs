@@ -44,7 +44,7 @@ pub fn write_archive_lines(out: &mut dyn TextWriter, report: &ArchiveReport, ver
         return if is_pass { write_pass_line(out, outcome) } else { write_problems(out, outcome) };
     }
 
-    let warning_count = outcome.findings.iter().filter(|finding| finding.severity == Severity::Warning).count();
+    let warning_count = outcome.count_findings(Severity::Warning);
     let warnings = if report.verdict() == Overall::Pass && warning_count > 0 {
         format!(", {}", counted(warning_count, "warning"))
     } else {

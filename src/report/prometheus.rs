@@ -137,8 +137,11 @@ fn select_archives(
     let mut selected = BTreeMap::new();
     for archive in archives {
         let mut archive = archive?;
-        // No metric uses the findings, so they need not stay in memory.
+        // No metric uses the findings or the census, so they need not stay in memory.
         archive.findings.clear();
+        if let Some(facts) = &mut archive.facts {
+            (facts.census, facts.profile) = (None, None);
+        }
 
         let is_wanted = archive_count <= MAX_ARCHIVES || archive.verdict != Overall::Pass;
         if !is_wanted || selected.len() >= MAX_ARCHIVES {

@@ -20,6 +20,7 @@ use veritar_verify::{Outcome, Verdict, Verification};
 
 use crate::archive_report::ArchiveReport;
 use crate::cause::{first_damage, follows_from};
+use crate::counts::{result_without_problems, write_unlisted};
 use crate::prose::TextWriter;
 use crate::row::{row_label, write_row};
 use crate::summary::Summary;
@@ -141,6 +142,7 @@ fn write_all_findings(out: &mut dyn TextWriter, outcome: &Verification, verbose:
         write_findings(out, &alike, outcome, verbose)?;
         shown = others;
     }
+    write_unlisted(out, outcome)?;
     if !notes.is_empty() {
         writeln!(out, "{DIMMED}{} not shown (--verbose){DIMMED:#}", counted(notes.len(), "note"))?;
     }
@@ -164,10 +166,9 @@ pub fn styled_verdict(overall: Overall) -> String {
 }
 
 /// Formats the numbers of errors and warnings for the first line of a report.
-pub(crate) fn count_problems(outcome: &Outcome) -> String {
-    let count = |severity| outcome.findings.iter().filter(|finding| finding.severity == severity).count();
-    let error_count = count(Severity::Error);
-    let warning_count = count(Severity::Warning);
+pub(crate) fn count_problems(outcome: &Verification) -> String {
+    let error_count = outcome.count_findings(Severity::Error);
+    let warning_count = outcome.count_findings(Severity::Warning);
 
     if lacks_only_rules(outcome) {
         let warnings = match doubt(outcome) {
@@ -187,13 +188,13 @@ pub(crate) fn count_problems(outcome: &Outcome) -> String {
         let errors = outcome.findings.iter().filter(|finding| finding.severity == Severity::Error);
         let symptoms =
             first_damage(outcome).map_or(0, |cause| errors.filter(|error| follows_from(error, cause, outcome)).count());
-        let cause = if symptoms > 0 && symptoms + 1 == error_count { " with one cause" } else { "" };
+        let cause = if symptoms > 0 && to_u64(symptoms) + 1 == error_count { " with one cause" } else { "" };
         counts.push(counted(error_count, "error") + cause);
     }
     if warning_count > 0 {
         counts.push(counted(warning_count, "warning"));
     }
-    if counts.is_empty() { "no problems found".to_owned() } else { counts.join(", ") }
+    if counts.is_empty() { result_without_problems(outcome) } else { counts.join(", ") }
 }
 
 /// Whether the archive is intact, and its only real problem is that no rule set says what it must contain.

@@ -14,7 +14,7 @@ use std::sync::Arc;
 
 use veritar_core::code::{self, Code, Severity};
 use veritar_core::{CappedFindings, Finding, Limits, Location, escaped_short, normalized};
-use veritar_probe::{ArchiveFiles, ComparedFault};
+use veritar_probe::{ArchiveFiles, ComparedFault, ContentFault};
 
 use crate::catalog::{ARCHIVE_ONLY, is_known_product};
 use crate::condition::{Captures, ConditionResult};
@@ -131,7 +131,11 @@ impl RuleEvaluator {
             claim.has_probe && compares_checksums && applied.contains(&(claim.set, claim.root))
         };
         for fault in self.lists.compare(&files, |claims| !claims.iter().any(is_left_to_rules)) {
-            if let Some((list, _)) = fault.member.as_ref()
+            let ContentFault { code, severity, .. } = fault.fault;
+            // One warning covers all absent files of a list.
+            if code != &code::CHECKSUM_MISSING {
+                findings.add_dropped(code, severity.unwrap_or(code.severity), fault.further);
+            } else if let Some((list, _)) = fault.member.as_ref()
                 && fault.further > 0
             {
                 evaluation.further_absent_files.push((normalized(list).into_owned(), fault.further));
@@ -140,6 +144,8 @@ impl RuleEvaluator {
         }
 
         self.matchers.keep();
+        evaluation.unlisted = findings.unlisted().clone();
+        evaluation.unlisted.merge(self.by_content.omitted_faults());
         evaluation.findings = findings.finish(&archive);
         if in_use.len() > 1 && in_use.iter().any(|active| active.set.is_from_user()) {
             evaluation.findings = without_repetitions(evaluation.findings);
@@ -355,13 +361,19 @@ impl Conclusion<'_> {
         findings: &mut CappedFindings,
     ) {
         let Some(active) = self.activate(applied) else { return };
-        let mut errors = self.errors(&active, Scope::ArchiveAndRoot);
+        let mut errors = CappedFindings::new(self.limits.findings_per_code);
+        self.add_findings(&active, Scope::ArchiveAndRoot, Severity::Error, &mut errors);
+        let (mut errors, unlisted) = errors.into_parts();
         // The `[severity]` table of the primary set also applies to these errors. The primary product may be restorable
         // without data that the secondary one requires, and its rule file can then lower the error to a warning.
-        if let Some(primary) = primary {
-            for error in &mut errors {
-                error.severity = primary.set.severity(error.code, Some(error.severity), RuleSeverity::Lowers(None));
-            }
+        let lowered = |code, severity| {
+            primary.map_or(severity, |primary| primary.set.severity(code, Some(severity), RuleSeverity::Lowers(None)))
+        };
+        for error in &mut errors {
+            error.severity = lowered(error.code, error.severity);
+        }
+        for (code, severity, count) in unlisted.iter() {
+            findings.add_dropped(code, lowered(code, severity), count);
         }
 
         let first_error = errors.iter().find(|error| error.severity == Severity::Error);
@@ -372,7 +384,7 @@ impl Conclusion<'_> {
     /// Adds the errors of the rule set that recognises a backup for which the user has named another one.
     fn add_errors_of_other_version(&mut self, applied: Applied, findings: &mut CappedFindings) {
         let Some(active) = self.activate(applied) else { return };
-        findings.extend(self.errors(&active, Scope::ArchiveAndRoot));
+        self.add_findings(&active, Scope::ArchiveAndRoot, Severity::Error, findings);
     }
 
     /// Returns the errors of a rule set, followed by a note for each code that has more errors than are listed.

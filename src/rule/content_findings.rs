@@ -7,7 +7,7 @@
 use std::collections::HashSet;
 
 use veritar_core::code::{self, OnError, Severity};
-use veritar_core::{Depth, Finding, Location};
+use veritar_core::{Depth, Finding, Location, is_skipped_check};
 use veritar_probe::{ContentFault, FaultyMember};
 
 use crate::evaluator::Claim;
@@ -96,7 +96,7 @@ fn is_reported_for_claimed_member(fault: &ContentFault, claims: &[Claim]) -> boo
         // routine files of mydumper look like a dump, but their statements do not end with `;`.
         return false;
     }
-    let was_not_checked = [&code::LIMIT_REACHED, &code::CONTENT_NOT_CHECKED].contains(&fault.code);
+    let was_not_checked = is_skipped_check(fault.code) || fault.code == &code::CONTENT_NOT_CHECKED;
     let is_damage = fault.code.on_error == OnError::Fail;
     is_damage || was_not_checked
 }

@@ -60,6 +60,8 @@ pub struct Evaluation {
     pub content_findings: Vec<Finding>,
     /// Whether some faulty members are missing from `content_findings`, because many others have the same faults.
     pub has_omitted_members: bool,
+    /// The findings of the rules and the content check that were only counted.
+    pub unlisted: veritar_core::FindingCounts,
     /// The normalised path of each checksum list that has one warning about several absent files, and the number of
     /// those files after the first.
     pub further_absent_files: Vec<(Vec<u8>, u64)>,

@@ -1,18 +1,13 @@
 //! Passes the members of an archive, and what the probes have counted in them, to the census.
 
-use std::collections::BTreeMap;
-
 use veritar_core::{
-    Entry, EntryKind, MAX_PATH_BYTES, TableSize, TableSizes, base_name, clipped_path, known_size, normalized,
+    Entry, EntryKind, HashIndex, TableSize, TableSizes, base_name, clipped_path, known_size, normalized,
 };
 use veritar_history::{Census, CensusTaker, DatabaseSize, Facts, Unreadable};
 use veritar_probe::{ProbeResult, has_rows};
 
 /// The dumps of `pg_dump --format directory` in one archive are measured up to this many tables.
-const MAX_DATA_FILES: usize = 1 << 14;
-
-/// Data files with longer paths are not measured.
-const MAX_DATA_PATH_BYTES: usize = MAX_PATH_BYTES / 16;
+const MAX_DATA_FILES: usize = 1 << 18;
 
 /// The member whose content is added next.
 #[derive(Clone, Copy, Default)]
@@ -37,7 +32,9 @@ pub(crate) struct MemberCensus {
     /// The directory, the time and the tables of each dump whose rows are in files of their own.
     dump_directories: Vec<(Vec<u8>, i64, TableSizes)>,
     /// The size of each such file with rows, by its path without a suffix of compression.
-    data_files: BTreeMap<Vec<u8>, u64>,
+    data_files: HashIndex<u64>,
+    /// The number of tables in `dump_directories`.
+    held_tables: usize,
     lacks_data_files: bool,
 }
 
@@ -80,8 +77,8 @@ impl MemberCensus {
         let path = normalized(path);
         let plain =
             [&b".gz"[..], b".zst", b".lz4"].iter().find_map(|suffix| path.strip_suffix(*suffix)).unwrap_or(&path);
-        if self.data_files.len() < MAX_DATA_FILES && plain.len() <= MAX_DATA_PATH_BYTES {
-            self.data_files.insert(plain.to_vec(), self.current.bytes);
+        if self.data_files.len() < MAX_DATA_FILES {
+            self.data_files.insert(self.data_files.hash(plain), self.current.bytes);
         } else {
             self.lacks_data_files = true;
         }
@@ -126,8 +123,15 @@ impl MemberCensus {
         if tables.listed.iter().any(|table| table.file.is_some()) {
             let path = normalized(path);
             let directory = path.strip_suffix(base_name(&path)).unwrap_or_default().to_vec();
-            if self.dump_directories.iter().map(|(.., tables)| tables.listed.len()).sum::<usize>() < MAX_DATA_FILES {
+            if self.held_tables < MAX_DATA_FILES {
+                self.held_tables += tables.listed.len();
                 self.dump_directories.push((directory, self.current.modified, tables.clone()));
+            } else {
+                // The sizes of its tables stay unknown, but the loss of the whole dump can still be noticed.
+                let listed = vec![TableSize { bytes: 1, ..TableSize::default() }];
+                let tables = &TableSizes { listed, is_incomplete: true };
+                let (census, _) = DatabaseSize { tables, bytes: self.current.bytes, is_live_file: false }.census();
+                self.taker.add_content(&directory, self.current.modified, &census, [0, 0]);
             }
             return;
         }
@@ -162,7 +166,12 @@ impl MemberCensus {
         for (directory, modified, mut tables) in self.dump_directories {
             for table in &mut tables.listed {
                 let path = [&directory, table.file.as_deref().unwrap_or_default().as_bytes()].concat();
-                table.bytes = self.data_files.get(&path).copied().unwrap_or(u64::from(self.lacks_data_files));
+                match self.data_files.get(self.data_files.hash(path.as_slice())) {
+                    Some(bytes) => table.bytes = bytes,
+                    // Without its name, a table of unknown size only counts for its database.
+                    None if self.lacks_data_files => *table = TableSize { bytes: 1, ..TableSize::default() },
+                    None => table.bytes = 0,
+                }
             }
             tables.is_incomplete |= self.lacks_data_files;
             let bytes = tables.listed.iter().map(|table| table.bytes).fold(0, u64::saturating_add);

@@ -9,7 +9,9 @@
 use std::sync::Arc;
 
 use veritar_core::code::{self, Severity};
-use veritar_core::{Area, CappedFindings, Finding, Location, escaped_short, shell_quoted, sort_by_location};
+use veritar_core::{
+    Area, CappedFindings, Finding, FindingCounts, Location, SkippedCheck, escaped_short, shell_quoted, sort_by_location,
+};
 use veritar_envelope::Format;
 use veritar_history::document::is_generic_rule_set;
 use veritar_history::{AgeRule, ChainLink, Facts};
@@ -136,13 +138,21 @@ impl ReadArchive {
             let (files, depth) = (verified.inventory.files, self.read_outcome.depth);
             verified.purposes.hollow.report(&verified.databases, files, depth, &mut ungraded);
         }
+        if !self.is_for_extraction {
+            let mut skipped = structure.skipped_checks();
+            skipped.extend(verified.survey.as_ref().and_then(|survey| survey.add_facts(&mut structure)));
+            ungraded.extend(skipped.iter().map(SkippedCheck::finding));
+        }
         let unlisted_rules =
             if structure.link == ChainLink::Incremental { &evaluation.unlisted_rules[..] } else { &[] };
         let policy = PolicyFindings::new(&ungraded, &applied, unlisted_rules, &options.severities);
         for AppliedAgeLimit { set, time, max_seconds, severity } in evaluation.age_limits.drain(..) {
             structure.age_rules.push(AgeRule { set, time, max_seconds, severity });
         }
-        let findings = final_findings(ungraded, &grading, &mut relaxed_checks, options);
+        let mut unlisted = std::mem::take(&mut verified.unlisted);
+        unlisted.merge(&self.read_outcome.unlisted);
+        unlisted.merge(&evaluation.unlisted);
+        let (findings, unlisted) = final_findings(ungraded, &unlisted, &grading, &mut relaxed_checks, options);
 
         if let Some(check) = &mut evaluation.vendor_check
             && findings.iter().any(fails_with_any_rules)
@@ -180,12 +190,10 @@ impl ReadArchive {
         let (databases, other_databases) =
             format.map(|format| verified.databases.into_reported(&evaluation.rule_sets, format)).unwrap_or_default();
         let Evaluation { has_only_vendor_check, skips_product_rules, .. } = evaluation;
-        let mut facts =
+        let facts =
             Facts { losses, harmless, other_databases, has_only_vendor_check, skips_product_rules, ..structure };
-        if let Some(survey) = &verified.survey {
-            survey.add_facts(&mut facts);
-        }
         let contents = Contents {
+            unlisted,
             policy,
             required_paths,
             vendor_check: evaluation.vendor_check,
@@ -418,15 +426,29 @@ fn requires_data(options: &VerifyOptions) -> bool {
     }
 }
 
-/// Grades the findings, limits their number for each code, and sorts them by location.
+/// Grades the findings, limits their number for each code, and sorts them by location. `dropped` counts those that
+/// earlier stages have left out. Also returns the numbers of all that are not listed.
 fn final_findings(
     ungraded: Vec<Finding>,
+    dropped: &FindingCounts,
     grading: &Grading,
     relaxed_checks: &mut RelaxedChecks<'_>,
     options: &VerifyOptions,
-) -> Vec<Finding> {
+) -> (Vec<Finding>, FindingCounts) {
     let mut capped = CappedFindings::new(options.read.limits.findings_per_code);
-    capped.extend(ungraded.into_iter().map(|finding| grading.grade(finding, relaxed_checks)));
+    let mut dropped: Vec<_> = dropped.iter().collect();
+    let mut unlisted = FindingCounts::default();
+    for finding in ungraded {
+        // The dropped findings share the fate of the first one that is like them.
+        let alike =
+            dropped.iter().position(|(code, severity, _)| (*code, *severity) == (finding.code, finding.severity));
+        let graded = grading.grade(finding, relaxed_checks);
+        if let Some((code, _, count)) = alike.map(|position| dropped.swap_remove(position)) {
+            unlisted.add(code, graded.severity, count);
+        }
+        capped.add(graded);
+    }
+    unlisted.merge(capped.unlisted());
 
     let mut findings = capped.finish(&Location::whole());
     sort_by_location(&mut findings);
@@ -434,14 +456,14 @@ fn final_findings(
     for finding in &mut findings {
         simplify_location(&mut finding.location, grading.format);
     }
-    findings
+    (findings, unlisted)
 }
 
 /// Replaces the advice of a finding about the content of one member. The new advice says where the problem comes
 /// from, and how to skip the member with `--skip-content`.
 fn offer_to_skip(finding: &mut Finding, origin: FaultOrigin) {
     let Some(path) = &finding.location.entry else { return };
-    if finding.severity <= Severity::Info {
+    if finding.severity <= Severity::Info || finding.code == &code::LIMIT_SKIPPED {
         return;
     }
 

@@ -80,6 +80,7 @@ pub struct MemberDigester<T, S, R> {
     is_stopped: bool,
     /// Whether the current member was selected.
     is_selected: bool,
+    are_digests_optional: bool,
 }
 
 impl<T, S, R> MemberDigester<T, S, R>
@@ -91,7 +92,22 @@ where
     /// Creates a sink that computes the digests in [`ReadOptions::hashes`].
     pub fn new(options: &ReadOptions, select: S, receive: R) -> Self {
         let hasher = MemberHasher::new(options.hashes, WorkerPool::new(options.threads));
-        Self { hasher, is_hashed: options.hashes.any(), select, receive, is_stopped: false, is_selected: false }
+        Self {
+            hasher,
+            is_hashed: options.hashes.any(),
+            select,
+            receive,
+            is_stopped: false,
+            is_selected: false,
+            are_digests_optional: false,
+        }
+    }
+
+    /// Lets a member go without digests if its holes exceed the limit `hole-bytes`.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn with_optional_digests(self) -> Self {
+        Self { are_digests_optional: true, ..self }
     }
 
     /// Waits for the last digests.
@@ -142,6 +158,10 @@ where
     fn hole(&mut self, bytes: u64) -> ControlFlow<()> {
         self.hasher.hole(bytes);
         ControlFlow::Continue(())
+    }
+
+    fn skip_hole(&mut self) -> bool {
+        self.are_digests_optional
     }
 
     fn end(&mut self, is_complete: bool) -> ControlFlow<()> {

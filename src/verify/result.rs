@@ -4,6 +4,8 @@
 
 use std::ops::{Deref, DerefMut};
 
+use veritar_core::code::Severity;
+use veritar_core::{FindingCounts, to_u64};
 use veritar_history::document::Database;
 use veritar_history::{Facts, Packaging};
 use veritar_rule::VendorCheck;
@@ -33,6 +35,8 @@ pub struct Verification {
 pub struct Contents {
     /// Which findings come from the user's demands.
     pub policy: crate::policy::PolicyFindings,
+    /// The findings that were only counted, because many others are alike.
+    pub unlisted: FindingCounts,
     /// How many members had their content checked, or `None` if no member could be read.
     pub counts: Option<ContentCounts>,
     /// The first members that are dumps or databases.
@@ -80,6 +84,12 @@ impl Verification {
     pub fn packaging(&self) -> &Packaging {
         static UNREAD: Packaging = Packaging { layers: Vec::new(), container: None, has_zip_password: false };
         self.facts.packaging.as_ref().unwrap_or(&UNREAD)
+    }
+
+    /// Returns the number of findings with this severity, including those that are not listed.
+    pub fn count_findings(&self, severity: Severity) -> u64 {
+        let listed = self.findings.iter().filter(|finding| finding.severity == severity).count();
+        self.contents.unlisted.total(severity).saturating_add(to_u64(listed))
     }
 
     /// Returns the outcome as the library presents it.

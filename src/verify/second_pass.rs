@@ -9,14 +9,15 @@
 
 use std::collections::VecDeque;
 use std::io;
+use std::iter::Peekable;
 use std::ops::ControlFlow;
 use std::sync::Arc;
 
 use tracing::debug;
 use veritar_archive::{MemberAction, Sink, WorkerPool};
-use veritar_core::{Entry, KnownSecrets, normalized};
+use veritar_core::{Entry, KnownSecrets};
 use veritar_io::{Chunk, MappedFile, Source as _};
-use veritar_probe::{ArchiveFiles, EarlyFile, FileRow};
+use veritar_probe::{ArchiveFiles, EarlyFile};
 
 use crate::archive::Archive;
 use crate::digest::{Digests, HashAlgorithms, HashedContent, HashingPanicked, MemberHasher};
@@ -51,11 +52,12 @@ impl SecondPass {
         if reader.has_mapped_members() {
             hasher.expect_mapped_content();
         }
-        let sink = EarlyFileHasher { files, hasher, waiting: VecDeque::new(), latest: None, next_offset: 0 };
-        reader.walk(sink)?.into_unverified().finish()?;
+        let wanted = files.take_unhashed_files().peekable();
+        let sink = EarlyFileHasher { files, hasher, wanted, waiting: VecDeque::new(), has_incomplete_file: false };
+        let has_found_all = reader.walk(sink)?.into_unverified().finish()?;
 
         self.file.check_unchanged().map_err(input_error)?;
-        if files.lacks_needed_digests() {
+        if !has_found_all {
             let message = "the file had other members when it was read a second time; verify it again";
             return Err(input_error(io::Error::other(message)));
         }
@@ -64,49 +66,43 @@ impl SecondPass {
 }
 
 /// The sink of the second pass.
-struct EarlyFileHasher<'f> {
+struct EarlyFileHasher<'f, W: Iterator<Item = EarlyFile>> {
     files: &'f mut ArchiveFiles,
     hasher: MemberHasher<()>,
     /// The files that wait for their SHA-256, in the order of the archive.
     waiting: VecDeque<EarlyFile>,
-    /// The last file that has been found again.
-    latest: Option<FileRow>,
-    /// No member before this offset is needed.
-    next_offset: u64,
+    /// The files that have not been found again yet.
+    wanted: Peekable<W>,
+    has_incomplete_file: bool,
 }
 
-impl EarlyFileHasher<'_> {
+impl<W: Iterator<Item = EarlyFile>> EarlyFileHasher<'_, W> {
     fn add_digests(&mut self, digests: Option<Digests>) {
-        if let (Some(file), Some(sha256)) = (self.waiting.pop_front(), digests.and_then(|all| all.sha256)) {
-            self.files.set_digests(&file, &sha256);
+        match self.waiting.pop_front().zip(digests.and_then(|all| all.sha256)) {
+            Some((file, sha256)) => self.files.add_early_file(&file, &sha256),
+            None => self.has_incomplete_file = true,
         }
     }
 
-    fn finish(mut self) -> Result<(), HashingPanicked> {
+    /// Returns whether every wanted file has got its digests.
+    fn finish(mut self) -> Result<bool, HashingPanicked> {
         while let Some(((), digests)) = self.hasher.wait()? {
             self.add_digests(digests);
         }
-        Ok(())
+        Ok(!self.has_incomplete_file && self.waiting.is_empty() && self.wanted.peek().is_none())
     }
 }
 
-impl Sink for EarlyFileHasher<'_> {
+impl<W: Iterator<Item = EarlyFile>> Sink for EarlyFileHasher<'_, W> {
     fn entry(&mut self, entry: &Entry<'_>) -> MemberAction {
-        if entry.offset < self.next_offset {
-            return MemberAction::Skip;
-        }
-        let Some(wanted) = self.files.unhashed_after(self.latest) else { return MemberAction::Stop };
-        self.next_offset = wanted.offset;
+        let Some(next) = self.wanted.peek() else { return MemberAction::Stop };
         let Some(size) = entry.content_bytes() else { return MemberAction::Skip };
-        if entry.offset < wanted.offset {
+        if entry.offset < next.offset() {
             return MemberAction::Skip;
         }
-        if entry.offset > wanted.offset || *normalized(entry.path) != *wanted.path || Some(size) != wanted.size {
-            return MemberAction::Stop;
-        }
+        let Some(file) = self.wanted.next_if(|file| file.is(entry)) else { return MemberAction::Stop };
 
-        self.latest = Some(wanted.row);
-        self.waiting.push_back(EarlyFile::at(wanted.row));
+        self.waiting.push_back(file);
         self.hasher.begin((), 0, Some(HashedContent::new(size)));
         while let Some(((), digests)) = self.hasher.ready() {
             self.add_digests(digests);

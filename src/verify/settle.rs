@@ -162,6 +162,8 @@ pub struct ReadOutcome {
     pub depth: Depth,
     /// The findings about the tar. Those about the layers are in `layers`.
     pub findings: Vec<Finding>,
+    /// The findings about the tar that were only counted.
+    pub(crate) unlisted: veritar_core::FindingCounts,
     /// The result of the walk, or `None` if there was no tar to walk.
     pub summary: Option<WalkSummary>,
     /// The size of the archive file.

@@ -47,6 +47,10 @@ impl<S: Sink> Sink for WithUnchanged<'_, S> {
         self.sink.hole(bytes)
     }
 
+    fn skip_hole(&mut self) -> bool {
+        self.sink.skip_hole()
+    }
+
     fn end(&mut self, is_complete: bool) -> ControlFlow<()> {
         self.sink.end(is_complete)
     }

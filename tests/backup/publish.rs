@@ -439,7 +439,7 @@ fn the_sidecar_must_match_the_archive() {
         ("invalid time", json(day, "yesterday")),
         ("no sequence number", json("sequence", "number")),
         ("a used sequence number", json("\"sequence\":1", "\"sequence\":0")),
-        ("too large", [receipt(), vec![b' '; 16 << 20]].concat()),
+        ("too large", [receipt(), vec![b' '; 64 << 20]].concat()),
     ];
     for (what, wrong) in wrong {
         let rejected = run(&folder, NAME, &content(), &wrong).unwrap_err();

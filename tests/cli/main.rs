@@ -39,6 +39,7 @@ mod rules_from_several;
 mod rules_init;
 mod rules_test;
 mod saved_texts;
+mod scale;
 mod secrets_in_urls;
 mod shelf;
 mod short_reports;

@@ -24,7 +24,7 @@ use crate::options::AuditOptions;
 use crate::part::{Part, PartStatus};
 use crate::policy::exceeded_age_rules;
 use crate::readiness::Readiness;
-use crate::readiness::{MAX_REPEATED, repeated};
+use crate::readiness::{MAX_REPEATED, is_repeated, repeated};
 use crate::record::{DATED_BY_CONTENT, decay_warning, has_decayed};
 use crate::required::check_required;
 use crate::run_warnings::run_warnings;
@@ -336,7 +336,9 @@ impl<'a> SetChecks<'a> {
         for severity in [Severity::Error, Severity::Warning] {
             let findings = record.problems().filter(|finding| finding.severity == severity);
             let subject = format!("{title}: {name}");
-            self.findings.extend(findings.take(MAX_REPEATED).map(|finding| repeated(finding, &subject)));
+            let mut codes = BTreeSet::new();
+            let shown = findings.enumerate().filter(|(count, finding)| is_repeated(finding, *count, &mut codes));
+            self.findings.extend(shown.map(|(_, finding)| repeated(finding, &subject)));
         }
 
         if let Some(copy) = self.records.iter().find(|other| is_encrypted_copy(other, record)) {

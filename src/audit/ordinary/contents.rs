@@ -63,14 +63,37 @@ pub(crate) fn over_time(backups: &[&Backup], losses: &[Loss], censuses: Censuses
         return None;
     }
     let latest = backups.iter().skip(backups.len().saturating_sub(MAX_BACKUPS));
-    let (archives, censuses): (Vec<String>, Vec<Census>) =
-        latest.filter_map(|backup| Some((backup.path.clone(), censuses(backup.record?)?))).unzip();
+    // Censuses can be large, so only one is unpacked at a time.
+    let with_censuses = || latest.clone().filter_map(|backup| Some((&backup.path, censuses(backup.record?)?)));
 
-    let last_seen = |name: &String| censuses.iter().rev().find_map(|census| census.items.get_key_value(name));
+    let mut lost: Vec<(&String, Option<Item>)> = losses.iter().take(MAX_NAMED).map(|loss| (&loss.name, None)).collect();
+    let mut newest_first = with_censuses().rev();
+    while lost.iter().any(|(_, item)| item.is_none())
+        && let Some((_, census)) = newest_first.next()
+    {
+        for (name, item) in &mut lost {
+            *item = item.or(census.items.get(*name).copied());
+        }
+    }
     let mut shown: Vec<(&String, &Item)> =
-        losses.iter().take(MAX_NAMED).filter_map(|loss| last_seen(&loss.name)).collect();
+        lost.iter().filter_map(|(name, item)| Some((*name, item.as_ref()?))).collect();
+    let (_, newest) = with_censuses().next_back()?;
+    add_largest(&mut shown, &newest);
+
+    let mut archives = Vec::new();
+    let mut items: Vec<ItemHistory> = shown.iter().map(|(name, item)| ItemHistory::new(name, item)).collect();
+    for (archive, census) in with_censuses() {
+        archives.push(archive.clone());
+        for (history, (name, item)) in items.iter_mut().zip(&shown) {
+            history.amounts.push(amount_in(&census, name, item));
+        }
+    }
+    Some(SeriesContents { archives, items })
+}
+
+fn add_largest<'c>(shown: &mut Vec<(&'c String, &'c Item)>, census: &'c Census) {
     let mut largest: Vec<(&String, &Item)> =
-        censuses.last()?.items.iter().filter(|(_, item)| !item.is_volatile && item.amount() > 0).collect();
+        census.items.iter().filter(|(_, item)| !item.is_volatile && item.amount() > 0).collect();
     // Of `var`, `var/www` and `var/www/shop` with the same files, only the last is shown.
     largest.sort_by_key(|(name, item)| (item.kind, Reverse((item.bytes, item.count, name.len()))));
     largest.dedup_by(|(outer, one), (inner, other)| one == other && inner.starts_with(outer.as_str()));
@@ -82,16 +105,23 @@ pub(crate) fn over_time(backups: &[&Backup], losses: &[Loss], censuses: Censuses
             shown.push((name, item));
         }
     }
+}
 
-    let history = |(name, item): (&String, &Item)| {
-        let is_in_bytes = item.kind == ItemKind::Database || item.count.is_none();
-        let amount = |census: &Census| match census.state_of(name, item)? {
-            state if state.amount() == 0 => Some(0),
-            state if is_in_bytes => Some(state.bytes),
-            state => state.count,
-        };
-        let unit = if is_in_bytes { "byte" } else { item.kind.unit() };
-        ItemHistory { name: name.clone(), kind: item.kind, unit, amounts: censuses.iter().map(amount).collect() }
-    };
-    Some(SeriesContents { archives, items: shown.into_iter().map(history).collect() })
+impl ItemHistory {
+    fn new(name: &str, item: &Item) -> Self {
+        let unit = if is_shown_in_bytes(item) { "byte" } else { item.kind.unit() };
+        Self { name: name.to_owned(), kind: item.kind, unit, amounts: Vec::new() }
+    }
+}
+
+fn is_shown_in_bytes(item: &Item) -> bool {
+    item.kind == ItemKind::Database || item.count.is_none()
+}
+
+fn amount_in(census: &Census, name: &str, item: &Item) -> Option<u64> {
+    match census.state_of(name, item)? {
+        state if state.amount() == 0 => Some(0),
+        state if is_shown_in_bytes(item) => Some(state.bytes),
+        state => state.count,
+    }
 }

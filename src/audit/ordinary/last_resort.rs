@@ -1,13 +1,14 @@
 //! Says what a restore of a series loses, and finds the best restore if no backup passes.
 
-use veritar_core::{code, human_duration, shell_quoted};
+use veritar_core::code::{self, Severity};
+use veritar_core::{counted, human_duration, shell_quoted, to_u64};
 use veritar_history::document::ArchiveRecord;
 use veritar_history::name_before_rejection;
 use veritar_steps::rescue;
 
 use super::{Backup, Condition, Series};
 use crate::options::AuditOptions;
-use crate::readiness::Readiness;
+use crate::readiness::{MAX_REPEATED, Readiness};
 use crate::record::{describe_flaws, offer_flawed};
 
 impl Series {
@@ -44,8 +45,12 @@ impl Series {
         if let Some(lost) = self.lost_time(options.restore_time).filter(|lost| lost.as_mins() > 0) {
             text += &format!(" (up to {})", human_duration(lost.as_secs()));
         }
-        if let Some(loss) = self.unrestored_losses().find(|loss| loss.is_severe) {
+        let mut severe = self.unrestored_losses().filter(|loss| loss.is_severe);
+        if let Some(loss) = severe.next() {
             text += &format!(", and those of {} after {}", loss.subject(), loss.last.time.strftime("%Y-%m-%d"));
+            if let further @ 1.. = severe.count() {
+                text += &format!(", and of {}", counted(further, "further database"));
+            }
         }
         if self.findings.iter().any(|finding| *finding.code == code::RULE_MISSING) && self.fallback().is_none() {
             text += ", and the missing required files unless an older backup has them";
@@ -71,7 +76,12 @@ impl Series {
 
     fn loss_without_steps(&self, records: &[ArchiveRecord], options: &AuditOptions) -> Option<String> {
         if let Some(backup) = self.existing().rfind(|backup| !backup.bad_members.is_empty()) {
+            let record = backup.record.and_then(|index| records.get(index));
+            let lacks_rules = record.is_some_and(|record| record.has_problem(&veritar_core::code::RULES_NONE));
+            let errors =
+                record.map_or(0, |record| record.count_findings(Severity::Error)).saturating_sub(lacks_rules.into());
             let members = match backup.bad_members.as_slice() {
+                _ if errors > to_u64(MAX_REPEATED) => format!("the members that its {errors} errors name"),
                 [only] => only.clone(),
                 several => format!("{} members", several.len()),
             };

@@ -3,11 +3,11 @@
 //! Keys, settings and watched files are followed through the profiles of all recent backups, so their loss is reported
 //! for as long as any other. Ordinary files come and go, so only the members of the newest backups are compared.
 
-use std::collections::{BTreeMap, HashSet};
+use std::collections::{BTreeMap, BTreeSet, HashSet};
 use std::hash::{BuildHasher as _, RandomState};
 
 use jiff::SignedDuration;
-use veritar_core::{Finding, Location, base_name, code, counted, escaped_short, normalized, to_u64};
+use veritar_core::{Finding, Location, SkippedCheck, base_name, code, counted, escaped_short, normalized, to_u64};
 use veritar_history::{
     EssentialFile, Essentials, HashedPath, ItemChoices, ItemKind, Loss, Sighting, is_volatile_path, stable_path,
 };
@@ -49,10 +49,18 @@ struct Followed<'b> {
 /// Adds the keys, settings and watched files that are gone. `backups` are intact, and sorted oldest first.
 pub(super) fn add_essential(losses: &mut Vec<Loss>, backups: &[&Backup], details: &dyn Details, choices: &ItemChoices) {
     let watched: Vec<HashedPath> = choices.watched.iter().map(|path| HashedPath::of(path.as_bytes())).collect();
-    let reported: Vec<HashedPath> = losses.iter().map(|loss| HashedPath::of(loss.name.as_bytes())).collect();
+    let reported: BTreeSet<HashedPath> = losses.iter().map(|loss| HashedPath::of(loss.name.as_bytes())).collect();
+    let mut lost_directories = BTreeMap::new();
+    // Each search for a name reads all members, and a report shows only the first losses.
+    let mut searches = 0..crate::losses::MAX_NAMED;
     for (path, Followed { file, streak, last, last_existing, lost_in }) in follow(recent(backups), details, &watched) {
-        let Some(next) = lost_in.filter(|next| !is_in_lost_directory(&path, last, next, details)) else { continue };
-        let name = file.path.or_else(|| name_in(last_existing?, &path, details));
+        let Some(next) = lost_in else { continue };
+        let directories =
+            lost_directories.entry((last.record, next.record)).or_insert_with(|| directories_lost(last, next, details));
+        if path.is_within_any(directories) || path.is_within_any(&reported) {
+            continue;
+        }
+        let name = file.path.or_else(|| searches.next().and_then(|_| name_in(last_existing?, &path, details)));
         let loss = Loss {
             is_sealed: name.is_none(),
             name: name.unwrap_or_else(|| path.as_str().to_owned()),
@@ -65,7 +73,7 @@ pub(super) fn add_essential(losses: &mut Vec<Loss>, backups: &[&Backup], details
             is_reported: true,
             ..Loss::default()
         };
-        if !choices.accepts_at(&path, &loss) && !reported.iter().any(|lost| path.is_within(lost)) {
+        if !choices.accepts_at(&path, &loss) {
             losses.push(loss);
         }
     }
@@ -139,14 +147,16 @@ fn follow<'b>(
     followed
 }
 
-/// Whether a file has gone together with its directory, which is reported and accepted as a whole.
-fn is_in_lost_directory(path: &HashedPath, last: &Backup, next: &Backup, details: &dyn Details) -> bool {
-    let [Some(before), Some(after)] = [last, next].map(|backup| details.census(backup.record?)) else { return false };
-    before.items.iter().any(|(name, item)| {
+/// Returns the directories that `next` has lost. They are reported and accepted together with their files.
+fn directories_lost(last: &Backup, next: &Backup, details: &dyn Details) -> BTreeSet<HashedPath> {
+    let [Some(before), Some(after)] = [last, next].map(|backup| details.census(backup.record?)) else {
+        return BTreeSet::new();
+    };
+    let lost = before.items.iter().filter(|(name, item)| {
         let is_reported = item.kind == ItemKind::Directory && !item.is_volatile && item.amount() >= MIN_DIRECTORY_FILES;
-        let is_gone = || after.state_of(name, item).is_some_and(|rest| rest.amount() == 0);
-        is_reported && is_gone() && path.is_within(&HashedPath::of(name.as_bytes()))
-    })
+        is_reported && after.state_of(name, item).is_some_and(|rest| rest.amount() == 0)
+    });
+    lost.map(|(name, _)| HashedPath::of(name.as_bytes())).collect()
 }
 
 /// Looks up the name of a file in an encrypted archive, whose stored profile has only hashes.
@@ -173,7 +183,9 @@ pub(super) fn ordinary(backups: &[&Backup], details: &dyn Details, losses: &[Los
         })
         .ok()?;
     if present.len() >= MAX_MEMBERS {
-        return None;
+        // The check itself only gives a note.
+        let skipped = SkippedCheck::unwatched("ordinary files", "the backup has over a million");
+        return Some(skipped.finding().with_severity(code::LOSS_OTHER_FILES.severity));
     }
 
     let mut vanished = BTreeMap::new();
@@ -189,8 +201,8 @@ pub(super) fn ordinary(backups: &[&Backup], details: &dyn Details, losses: &[Los
         })
         .ok()?;
     let amount = if vanished.len() < MAX_VANISHED { "" } else { "at least " };
-    let reported: Vec<HashedPath> = losses.iter().map(|loss| HashedPath::of(loss.name.as_bytes())).collect();
-    vanished.retain(|path, _| !reported.iter().any(|lost| HashedPath::of(path).is_within(lost)));
+    let reported: BTreeSet<HashedPath> = losses.iter().map(|loss| HashedPath::of(loss.name.as_bytes())).collect();
+    vanished.retain(|path, _| !HashedPath::of(path).is_within_any(&reported));
     for backup in earlier {
         let mut unconfirmed = Some(std::mem::take(&mut vanished)).filter(|files| !files.is_empty())?;
         details

@@ -80,7 +80,7 @@ struct Archives<'a> {
     series: &'a SeriesAudit,
     /// The full records, if `records` holds only their summaries.
     packed: Option<&'a PackedRecords>,
-    /// Whether to write the lists of a registry's blobs.
+    /// Whether to write the lists of a registry's blobs, and large censuses.
     has_blobs: bool,
 }
 
@@ -90,6 +90,7 @@ impl Serialize for Archives<'_> {
         let mut list = serializer.serialize_seq(Some(existing().count()))?;
         for (index, record) in existing() {
             let full = match self.packed {
+                Some(packed) if self.has_blobs => packed.whole_with_census(index, record).map_err(S::Error::custom)?,
                 Some(packed) => packed.whole(index, record).map_err(S::Error::custom)?,
                 None => record.clone(),
             };

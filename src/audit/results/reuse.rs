@@ -29,11 +29,13 @@ impl Results {
         // Reading an intact archive again would not make it meet or match any rules.
         let verdict = if archive.is_intact() { Overall::Pass } else { archive.verdict };
         let has_unread_sidecar = archive.findings.iter().any(|finding| finding.code == code::SOURCE_NOT_COMPARED.id);
+        let census = archive.facts.as_ref().and_then(|facts| facts.census.as_deref());
         match verdict {
             // Another machine may be able to read the archive, so only the merging run accepts a read error.
             Overall::Error if !is_of_this_audit || self.role != Role::Merge => Some("it could not be read"),
             _ if is_of_this_audit => None,
             Overall::Pass if has_unread_sidecar => Some("a sidecar file was not compared"),
+            Overall::Pass if census.is_some_and(|census| census.is_only_sample()) => Some("its result lacks tables"),
             // An earlier pass does not show that today's passphrase opens the archive.
             Overall::Pass if is_encrypted && self.has_changing_secret => Some("the passphrase may have changed"),
             Overall::Pass => None,

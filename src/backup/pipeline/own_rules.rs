@@ -6,8 +6,14 @@ use veritar_history::document::Receipt;
 use veritar_verify::{UnusedRuleFiles, Verdict, Verification, VerifyOptions};
 
 /// Healthy jobs can have these warnings, so their backups are published even with `--fail-on warning`.
-const NEVER_REJECTING: [&Code; 4] =
-    [&code::RULE_EMPTY, &code::RULE_PARENT_DIRECTORY, &code::PROBE_NOT_RUN, &code::TAR_INCREMENTAL];
+const NEVER_REJECTING: [&Code; 6] = [
+    &code::LIMIT_ITEMS,
+    &code::LIMIT_SKIPPED,
+    &code::RULE_EMPTY,
+    &code::RULE_PARENT_DIRECTORY,
+    &code::PROBE_NOT_RUN,
+    &code::TAR_INCREMENTAL,
+];
 
 /// Returns the verdict that decides whether the archive is published.
 pub(super) fn verdict_for_publishing(outcome: &Verification, options: &VerifyOptions) -> Verdict {

@@ -132,9 +132,9 @@ fn read_last_chain(baseline: &mut Baseline, receipts: &[&Receipt], options: &Bac
     }
 }
 
-/// Adds the named paths to a baseline that an earlier release has left, by reading its last archive. Otherwise, a path
-/// that has lost its content since then would go unnoticed.
-pub(super) fn add_named_paths(
+/// Completes a baseline that an earlier release has left, by reading its last archive. Otherwise, a named path or a
+/// database that was lost since then would go unnoticed.
+pub(super) fn add_missing_items(
     baseline: &mut Baseline,
     previous: &Receipt,
     census: &Census,
@@ -142,13 +142,13 @@ pub(super) fn add_named_paths(
     options: &BackupOptions,
     context: &BackupContext,
 ) {
-    let is_from_earlier_release = previous.scope.is_none() && baseline.latest().archive == previous.archive;
-    if is_from_earlier_release
-        && baseline.lacks_named_items_of(census)
+    let lacks_named_paths = previous.scope.is_none() && baseline.lacks_named_items_of(census);
+    if baseline.latest().archive == previous.archive
+        && (lacks_named_paths || baseline.may_lack_databases_of(census))
         && let Some(earlier) = read_again(previous, named_paths, options, context)
         && let Some(earlier_census) = &earlier.facts.census
     {
-        baseline.add_named_items(earlier_census);
+        baseline.add_missing_items(earlier_census);
     }
 }
 

@@ -4,6 +4,7 @@ use std::collections::BTreeMap;
 use std::sync::{Mutex, MutexGuard, PoisonError};
 
 use jiff::Timestamp;
+use veritar_history::Baseline;
 use veritar_history::document::{MAX_RECEIPT_BYTES, Receipt};
 
 use super::files::{FileState, Files};
@@ -46,6 +47,10 @@ impl ReceiptCache {
             Some(json) => receipts::parse(archive, json),
             None => receipts::read(files, &names::receipt(archive), archive),
         };
+        let receipt = receipt.and_then(|mut receipt| match receipt.baseline.as_mut().map(Baseline::unpack) {
+            Some(Err(error)) => Err(format!("the receipt of {archive} is damaged ({error}); move both files away")),
+            _ => Ok(receipt),
+        });
         receipt.inspect_err(|error| _ = state.error.get_or_insert_with(|| error.clone())).ok()
     }
 

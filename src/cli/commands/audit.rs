@@ -340,7 +340,8 @@ impl AuditReport<'_> {
             VerdictFormat::Text => write_audit_with(out, self.audit, self.records, self.text),
             VerdictFormat::Jsonl => self.archives().try_for_each(|(index, archive)| {
                 let run = Some(RunVerdict { verdict: verdict.as_str().to_owned() });
-                write_json(out, &ArchiveRecord { run, blobs: archive.blobs.clone(), ..self.whole(index, archive)? })?;
+                let whole = self.audit.series.as_reported(index, self.packed.whole_with_census(index, archive)?);
+                write_json(out, &ArchiveRecord { run, blobs: archive.blobs.clone(), ..whole })?;
                 out.write_all(b"\n")
             }),
             VerdictFormat::Html => {

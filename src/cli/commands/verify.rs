@@ -153,7 +153,10 @@ fn reading_options(typed: &ReadArgs, archive: &ArchivePath) -> Option<String> {
 /// Returns the reason if the backup may be intact, but could not be read.
 fn baseline_of(path: &Path, previous: Previous, batch: &Batch) -> Result<Option<Baseline>, String> {
     let (archive, census) = match previous {
-        Previous::Receipt(baseline) => return Ok(Some(*baseline)),
+        Previous::Receipt(mut baseline) => {
+            baseline.unpack().map_err(|error| format!("the receipt is damaged: {error}"))?;
+            return Ok(Some(*baseline));
+        }
         Previous::Report(archive, census) => (archive, census),
         Previous::Archive => {
             let verified =

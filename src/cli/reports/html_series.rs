@@ -36,6 +36,10 @@ impl SeriesOfArchives {
 
     pub(super) fn add_to(&self, index: usize, record: &str) -> io::Result<String> {
         let mut fields: Map<String, Value> = serde_json::from_str(record)?;
+        // The page does not show the census, which can have megabytes.
+        if let Some(Value::Object(facts)) = fields.get_mut("facts") {
+            facts.remove("census");
+        }
         if let Some((series, time)) = self.0.get(&index) {
             fields.insert("series".to_owned(), (*series).into());
             fields.extend(time.map(|time| ("time_in_series".to_owned(), time.start.to_string().into())));

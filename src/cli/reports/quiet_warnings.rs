@@ -46,6 +46,11 @@ impl QuietWarnings {
             verified.findings.iter().filter(|finding| is_alarming(finding, &self.lowered)).collect();
         alarms.sort_by_key(|finding| finding.precedence());
         self.omitted += alarms.len().saturating_sub(MAX_PER_ARCHIVE);
+        for (code, severity, count) in verified.contents.unlisted.iter() {
+            if alarms.iter().any(|alarm| (alarm.code, alarm.severity) == (code, severity)) {
+                self.omitted = self.omitted.saturating_add(veritar_core::to_usize(count));
+            }
+        }
         for finding in alarms.into_iter().take(MAX_PER_ARCHIVE) {
             let database = dumps.first().and_then(|dump| dump.name.clone());
             self.waiting.push(Warning { archive: verified.source.clone(), database, finding: finding.clone() });

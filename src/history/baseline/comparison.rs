@@ -17,11 +17,14 @@ use super::returns::{Completeness, SupersededLoss};
 use super::sealing::sealed;
 use super::stored_items::{self, StoredItems};
 use super::tracked::{Absence, Tracked, is_remainder};
-use crate::census::{Census, Item, ItemKind, Naming, Rank, ancestors};
+use crate::census::{Census, Item, ItemKey, ItemKind, Naming, ancestors, inside};
 
 /// The baseline remembers at most this many items that are not in the latest census, apart from lost databases and
-/// named paths.
-const MAX_ABSENT_ITEMS: usize = 640;
+/// named paths. That is more than one census has.
+const MAX_ABSENT_ITEMS: usize = 1 << 17;
+
+/// Earlier releases record at most 128 databases and unread members, so a baseline with this many may lack some.
+const SAMPLED_DATABASES: usize = 100;
 
 const WRITER_DIGITS: usize = 16;
 
@@ -44,6 +47,9 @@ pub struct Baseline {
     #[serde(flatten, with = "stored_items")]
     #[schemars(with = "StoredItems")]
     pub(super) items: BTreeMap<String, Tracked>,
+    /// If there are thousands of items, this has all as JSON in gzip and base64, and `items` has only lost ones.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub(super) packed_items: Option<String>,
     /// The losses whose place other data has taken.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub(super) superseded: Vec<SupersededLoss>,
@@ -110,12 +116,21 @@ impl Baseline {
         census.items.iter().any(|(name, item)| item.naming != Naming::None && !self.knows(name))
     }
 
-    /// Adds the items for named paths from another census of the latest backup.
-    pub fn add_named_items(&mut self, census: &Census) {
-        for (name, item) in census.items.iter().filter(|(_, item)| item.naming != Naming::None && item.amount() > 0) {
-            if !self.knows(name) {
+    /// Whether an earlier release has left this baseline, and may have recorded only some of the databases.
+    pub fn may_lack_databases_of(&self, census: &Census) -> bool {
+        let is_database = |item: &&Item| item.kind == ItemKind::Database;
+        let known = self.items.values().map(|tracked| &tracked.item).filter(is_database).count();
+        let is_from_earlier_release = self.items.values().all(|tracked| tracked.key().name_hash.is_none());
+        is_from_earlier_release && known.max(census.items.values().filter(is_database).count()) >= SAMPLED_DATABASES
+    }
+
+    /// Adds the named paths, databases and tables that only another census of the latest backup has.
+    pub fn add_missing_items(&mut self, census: &Census) {
+        for (name, item) in census.items.iter().filter(|(_, item)| item.amount() > 0) {
+            let is_data = matches!(item.kind, ItemKind::Database | ItemKind::Table);
+            if (is_data || item.naming != Naming::None) && !self.knows(name) {
                 let tracked = self.items.entry(self.stored_name(name).into_owned()).or_default();
-                tracked.see(*item, Rank::of(name), true);
+                tracked.see(*item, ItemKey::of(name), true);
                 tracked.establish();
             }
         }
@@ -178,6 +193,7 @@ impl Baseline {
     /// Keeps only the losses, to save memory. No census can be added afterwards.
     pub fn forget_items(&mut self) {
         self.items.clear();
+        self.packed_items = None;
         for joined in &mut self.joined {
             joined.forget_items();
         }
@@ -265,6 +281,7 @@ impl Baseline {
         if census.version != Census::VERSION {
             return Vec::new();
         }
+        debug_assert!(self.packed_items.is_none());
         let census = &*census.with_periods();
         let is_in_joined = |name: &&String| self.joined.iter().any(|joined| joined.knows(name));
         let taken_over: BTreeSet<&String> = census.items.keys().filter(is_in_joined).collect();
@@ -274,6 +291,9 @@ impl Baseline {
         if self.salt.is_some() {
             stored.to_mut().items =
                 census.items.iter().map(|(name, item)| (self.stored_name(name).into_owned(), *item)).collect();
+            for gaps in stored.to_mut().gaps.values_mut() {
+                *gaps = gaps.iter().map(|(place, gap)| (self.stored_name(place).into_owned(), gap.clone())).collect();
+            }
         }
         if self.backups == 0 {
             self.since = backup.time;
@@ -291,7 +311,7 @@ impl Baseline {
                 // A database that is the whole backup matters, however small it is.
                 tracked.see(
                     Item { is_minor: item.is_minor && !name.is_empty(), ..*item },
-                    Rank::of(name),
+                    ItemKey::of(name),
                     is_size_known,
                 );
                 if taken_over.contains(name) {
@@ -331,8 +351,9 @@ impl Baseline {
         // In a backup of logs, nothing is volatile.
         let is_all_volatile =
             self.items.values().all(|tracked| tracked.item.is_volatile || tracked.item.naming != Naming::None);
-        let mut moves =
-            Moves { before: &self.items, census, is_second_backup: self.backups == 1, taken: BTreeSet::new() };
+        // Most backups lack nothing, and need no search.
+        let mut moves = None;
+        let new_moves = || Moves::new(&self.items, census, self.backups == 1);
         let (mut changed, mut accepted_databases) = (Vec::new(), Vec::new());
         for (name, tracked) in &self.items {
             // A directory that takes the name of a database does not replace it.
@@ -343,18 +364,20 @@ impl Baseline {
             if now.is_some_and(|now| !tracked.has_collapsed(now, !census.is_incremental)) {
                 continue;
             }
-            let is_absent = now.is_some() || census.proves_absence(name, &tracked.item, tracked.rank);
+            let is_absent = now.is_some() || census.proves_absence(name, &tracked.item, tracked.key());
             // If the user still names the path, its data is expected there.
             let is_named = census.items.get(name).is_some_and(|now| now.naming == Naming::Path);
             let may_have_moved = is_absent && tracked.absence.is_none() && (!is_named || name.is_empty());
-            let moved = if may_have_moved { moves.find(name, tracked) } else { None };
+            let moved = if may_have_moved { moves.get_or_insert_with(new_moves).find(name, tracked) } else { None };
             let is_accepted = self.is_accepted(name, tracked, previous, choices)
                 || now.is_some_and(|now| self.is_thinned_by_accepted(name, &tracked.item, now, previous, choices));
             if is_accepted && tracked.item.kind == ItemKind::Database {
                 accepted_databases.push((name.clone(), tracked.last.as_ref().unwrap_or(previous).clone()));
             }
             let is_rotated = is_absent && tracked.absence.is_none() && census.has_rotated_away(name, &tracked.item);
-            if moved == Some(Move::Certain) || is_accepted || is_rotated {
+            let is_unwatched =
+                !is_absent && !tracked.is_lost() && census.has_left_out(name, &tracked.item, tracked.key());
+            if moved == Some(Move::Certain) || is_accepted || is_rotated || is_unwatched {
                 changed.push((name.clone(), None));
                 continue;
             }
@@ -366,8 +389,8 @@ impl Baseline {
                     || is_named
                     || self.is_named_in(name, &choices.watched);
                 let is_loss = tracked.is_expected(self.backups, is_watched);
-                let absence =
-                    tracked.absence.get_or_insert(Absence { since: self.latest.time, is_loss, ..Absence::default() });
+                let new_absence = || Box::new(Absence { since: self.latest.time, is_loss, ..Absence::default() });
+                let absence = tracked.absence.get_or_insert_with(new_absence);
                 absence.backups = absence.backups.saturating_add(1);
                 absence.has_rest =
                     now.is_some_and(|now| now.amount() > 0 || now.kind != ItemKind::Directory || name.is_empty());
@@ -405,10 +428,9 @@ impl Baseline {
         choices: &ItemChoices,
     ) -> bool {
         let mut accepted_files: u64 = 0;
-        for (inner, tracked) in &self.items {
-            let is_inside = tracked.item.kind == ItemKind::Directory && ancestors(inner).any(|parent| parent == name);
+        for (inner, tracked) in inside(&self.items, name) {
             let is_accepted = |path: &str| self.is_accepted(path, tracked, previous, choices);
-            if is_inside && is_accepted(inner) && !ancestors(inner).any(is_accepted) {
+            if tracked.item.kind == ItemKind::Directory && is_accepted(inner) && !ancestors(inner).any(is_accepted) {
                 accepted_files = accepted_files.saturating_add(tracked.item.amount());
             }
         }
@@ -429,11 +451,8 @@ impl Baseline {
                 .filter_map(|parent| self.items.get(parent))
                 .any(|parent| covers(parent) && !parent.is_only_thinned());
             let is_explained = tracked.is_only_thinned()
-                && self.items.iter().any(|(other, inner)| {
-                    inner.is_lost()
-                        && inner.last == tracked.last
-                        && inner.item.kind == ItemKind::Directory
-                        && ancestors(other).any(|parent| parent == name)
+                && inside(&self.items, name).any(|(_, inner)| {
+                    inner.is_lost() && inner.last == tracked.last && inner.item.kind == ItemKind::Directory
                 });
             if !is_covered && !is_explained {
                 // A lost subdirectory stands for the named path that it has emptied.
@@ -444,9 +463,10 @@ impl Baseline {
             }
         }
 
+        let mut known: BTreeSet<_> = losses.iter().map(|loss| (loss.name.clone(), loss.last.clone())).collect();
         for loss in self.joined.iter().flat_map(|joined| &joined.losses) {
             // A clone and its original both know the losses from before the cloning.
-            if !losses.iter().any(|known| known.name == loss.name && known.last == loss.last) {
+            if known.insert((loss.name.clone(), loss.last.clone())) {
                 losses.push(loss.clone());
             }
         }

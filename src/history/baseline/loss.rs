@@ -12,7 +12,7 @@ use super::acceptance::{AcceptedLoss, ItemChoices};
 use crate::census::{Census, HashedPath, ItemKind};
 
 /// One backup of a series.
-#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[derive(Debug, Clone, Default, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize, JsonSchema)]
 #[serde(default)]
 pub struct Sighting {
     /// The name of the archive.

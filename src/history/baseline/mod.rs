@@ -9,6 +9,7 @@ mod comparison;
 mod loss;
 mod moves;
 mod omissions;
+mod packing;
 mod protection;
 mod returns;
 mod sealing;

@@ -2,8 +2,10 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use veritar_core::{base_name_str, parent_path_str};
+
 use super::tracked::Tracked;
-use crate::census::{Census, Item, ItemKind, Naming, ancestors, joined};
+use crate::census::{Census, Item, ItemKind, Naming, ancestors, inside, is_inside, joined};
 
 /// Two amounts are alike if they differ by at most this fraction.
 const TOLERANCE_DIVISOR: u64 = 5;
@@ -16,39 +18,126 @@ pub(super) enum Move {
     Possible,
 }
 
+/// The new databases and tables among which a successor is searched.
+#[derive(PartialEq, Eq, PartialOrd, Ord)]
+enum Candidates<'a> {
+    Namesakes(ItemKind, &'a str),
+    TablesOf(&'a str),
+    Databases,
+}
+
+impl<'a> Candidates<'a> {
+    /// Returns the candidates with the same name, and those that may have been renamed.
+    fn around(name: &'a str, kind: ItemKind) -> [Self; 2] {
+        let others = if kind == ItemKind::Table { Self::TablesOf(parent_path_str(name)) } else { Self::Databases };
+        [Self::Namesakes(kind, base_name_str(name)), others]
+    }
+}
+
+/// A directory into which files may have moved.
+#[derive(Clone, Copy)]
+struct Destination<'a> {
+    name: &'a str,
+    item: &'a Item,
+    previous_files: u64,
+    previous_bytes: u64,
+}
+
 /// Compares the state before a backup with its census.
 pub(super) struct Moves<'a> {
-    pub(super) before: &'a BTreeMap<String, Tracked>,
-    pub(super) census: &'a Census,
+    before: &'a BTreeMap<String, Tracked>,
+    census: &'a Census,
     /// Whether `before` comes from a single backup.
-    pub(super) is_second_backup: bool,
-    /// The new databases and tables that already explain the absence of another.
-    pub(super) taken: BTreeSet<&'a str>,
+    is_second_backup: bool,
+    /// The new databases and tables, unless they are `taken`.
+    new_data: BTreeMap<Candidates<'a>, BTreeMap<&'a str, &'a Item>>,
+    /// The databases and tables that already explain the absence of another.
+    taken: BTreeSet<&'a str>,
+    remaining_databases: Vec<(&'a str, &'a Item)>,
+    grown_directories: Vec<Destination<'a>>,
+    /// The new place of each item that has moved.
+    moved: BTreeMap<&'a str, &'a str>,
 }
 
 fn are_alike(amount: u64, other: u64) -> bool {
     amount.abs_diff(other).saturating_mul(TOLERANCE_DIVISOR) <= amount
 }
 
-fn base_name(name: &str) -> Option<&str> {
-    name.rsplit('/').next()
+fn is_container(item: &Item) -> bool {
+    matches!(item.kind, ItemKind::Directory | ItemKind::Archive)
 }
 
-impl Moves<'_> {
-    pub(super) fn find(&mut self, name: &str, gone: &Tracked) -> Option<Move> {
-        if self.is_repacked(name, gone) {
-            return Some(Move::Certain);
+impl<'a> Moves<'a> {
+    pub(super) fn new(before: &'a BTreeMap<String, Tracked>, census: &'a Census, is_second_backup: bool) -> Self {
+        let mut moves = Self {
+            before,
+            census,
+            is_second_backup,
+            new_data: BTreeMap::new(),
+            taken: BTreeSet::new(),
+            remaining_databases: Vec::new(),
+            grown_directories: Vec::new(),
+            moved: BTreeMap::new(),
+        };
+        for (name, item) in &census.items {
+            match item.kind {
+                ItemKind::Database | ItemKind::Table if item.amount() > 0 => moves.add_data(name, item),
+                _ => moves.grown_directories.extend(moves.destination(name).filter(|directory| {
+                    item.amount() > directory.previous_files || item.bytes > directory.previous_bytes
+                })),
+            }
         }
-        match gone.item.kind {
-            ItemKind::Database | ItemKind::Table if self.census.items.contains_key(name) && !name.is_empty() => None,
-            ItemKind::Database | ItemKind::Table => self.find_successor(name, gone),
-            ItemKind::File => None,
-            _ => self.have_files_moved(name, &gone.item).then_some(Move::Certain),
+        moves
+    }
+
+    fn add_data(&mut self, name: &'a str, item: &'a Item) {
+        if !self.before.get(name).is_some_and(|known| known.absence.is_none() || known.is_lost()) {
+            for candidates in Candidates::around(name, item.kind) {
+                self.new_data.entry(candidates).or_default().insert(name, item);
+            }
+        } else if item.kind == ItemKind::Database && self.previous(name).is_some() {
+            self.remaining_databases.push((name, item));
         }
     }
 
-    fn previous(&self, name: &str) -> Option<&Item> {
+    fn destination(&self, name: &'a str) -> Option<Destination<'a>> {
+        let item = self.census.items.get(name).filter(|item| is_container(item) && !item.is_volatile)?;
+        let (previous_files, previous_bytes) = self.previous(name).map_or((0, 0), |old| (old.amount(), old.bytes));
+        Some(Destination { name, item, previous_files, previous_bytes })
+    }
+
+    /// Searches for an item. Its parents must have been searched before.
+    pub(super) fn find(&mut self, name: &'a str, gone: &Tracked) -> Option<Move> {
+        if self.is_repacked(name, gone) {
+            return Some(Move::Certain);
+        }
+        let found = match gone.item.kind {
+            ItemKind::Database | ItemKind::Table if self.census.items.contains_key(name) && !name.is_empty() => None,
+            ItemKind::Database | ItemKind::Table => self.find_successor(name, gone),
+            ItemKind::File => None,
+            _ => self.find_files(name, &gone.item),
+        };
+        found.or_else(|| self.has_moved_into_gap(name, &gone.item).then_some(Move::Certain))
+    }
+
+    /// Whether a parent of the item has moved to a place where such items are not all recorded.
+    fn has_moved_into_gap(&self, name: &str, item: &Item) -> bool {
+        let destination = ancestors(name).find_map(|parent| self.moved.get(parent));
+        destination.is_some_and(|place| self.census.has_gap_within(place, item))
+    }
+
+    fn previous(&self, name: &str) -> Option<&'a Item> {
         self.before.get(name).filter(|tracked| tracked.absence.is_none()).map(|tracked| &tracked.item)
+    }
+
+    /// Returns false if the item already explains another absence.
+    fn take(&mut self, name: &'a str, kind: ItemKind) -> bool {
+        for candidates in Candidates::around(name, kind) {
+            if let Some(items) = self.new_data.get_mut(&candidates) {
+                items.remove(name);
+            }
+        }
+        self.taken.insert(name)
     }
 
     /// Whether a database or one of its tables has another name only because its zip file has gained or lost other
@@ -56,57 +145,51 @@ impl Moves<'_> {
     fn is_repacked(&mut self, name: &str, gone: &Tracked) -> bool {
         let (database, table) = match gone.item.kind {
             ItemKind::Database => (name, None),
-            ItemKind::Table => (ancestors(name).next().unwrap_or_default(), base_name(name)),
+            ItemKind::Table => (parent_path_str(name), Some(base_name_str(name))),
             _ => return false,
         };
         let Some(old) = self.previous(database) else { return false };
-        let is_container = |item: &Item| matches!(item.kind, ItemKind::Directory | ItemKind::Archive);
-        let is_inside = |inner: &str, outer: &str| ancestors(inner).any(|parent| parent == outer);
-        let has_become_container = self.census.items.get(database).is_some_and(is_container);
-        let is_same_database = |(other, item): &(&String, &Item)| {
-            let has_moved_in = has_become_container && is_inside(other, database);
-            let has_moved_out = is_inside(database, other) && self.previous(other).is_some_and(is_container);
-            item.kind == ItemKind::Database && (has_moved_in || has_moved_out) && old.names.resembles(item.names)
+        let items = &self.census.items;
+        let containers = ancestors(database).filter(|outer| self.previous(outer).is_some_and(is_container));
+        let moved_out = containers.filter_map(|outer| items.get_key_value(outer));
+        let moved_in = items.get(database).is_some_and(is_container).then(|| inside(items, database));
+        let is_same_database =
+            |(_, item): &(&String, &Item)| item.kind == ItemKind::Database && old.names.resembles(item.names);
+        let Some((successor, _)) = moved_out.chain(moved_in.into_iter().flatten()).find(is_same_database) else {
+            return false;
         };
-        let Some((successor, _)) = self.census.items.iter().find(is_same_database) else { return false };
         match table {
-            Some(table) => {
-                self.census.items.get(&joined(successor, table)).is_some_and(|now| !gone.has_collapsed(now, true))
-            }
-            None => self.taken.insert(successor),
+            Some(table) => items.get(&joined(successor, table)).is_some_and(|now| !gone.has_collapsed(now, true)),
+            None => self.take(successor, ItemKind::Database),
         }
     }
 
-    fn find_successor(&mut self, name: &str, gone: &Tracked) -> Option<Move> {
+    fn first_new(&self, candidates: &Candidates<'a>, fits: impl Fn(&Item) -> bool) -> Option<&'a str> {
+        self.new_data.get(candidates)?.iter().find(|(_, item)| fits(item)).map(|(name, _)| *name)
+    }
+
+    fn find_successor(&mut self, name: &'a str, gone: &Tracked) -> Option<Move> {
         let old = &gone.item;
-        let alike = || self.census.items.iter().filter(|(_, item)| item.kind == old.kind && item.amount() > 0);
-        let new = || {
-            alike().filter(|(other, _)| {
-                !self.before.get(*other).is_some_and(|known| known.absence.is_none() || known.is_lost())
-                    && !self.taken.contains(other.as_str())
-            })
+        let is_table = old.kind == ItemKind::Table;
+        let is_unharmed =
+            |item: &Item| !gone.has_collapsed(item, true) && (is_table || old.names.resembles(item.names));
+        let has_same_data = |item: &Item| match is_table {
+            true => are_alike(old.amount(), item.amount()) && are_alike(old.bytes, item.bytes),
+            false => old.names.resembles(item.names) && item.bytes.abs_diff(old.bytes) <= item.bytes.min(old.bytes),
         };
-        let is_namesake = |(other, item): &(&String, &Item)| {
-            base_name(other) == base_name(name)
-                && !gone.has_collapsed(item, true)
-                && (old.kind == ItemKind::Table || old.names.resembles(item.names))
-        };
-        let has_same_data = |(other, item): &(&String, &Item)| match old.kind {
-            ItemKind::Table => {
-                ancestors(other).eq(ancestors(name))
-                    && are_alike(old.amount(), item.amount())
-                    && are_alike(old.bytes, item.bytes)
-            }
-            _ => old.names.resembles(item.names) && item.bytes.abs_diff(old.bytes) <= item.bytes.min(old.bytes),
-        };
-        let is_still_there = |other: &str| {
-            other != name && !ancestors(name).any(|parent| parent == other) && self.previous(other).is_some()
-        };
-        let has_twin = alike().any(|(other, item)| is_still_there(other) && old.names.resembles(item.names));
-        let (successor, _) = new().find(is_namesake).or_else(|| new().find(has_same_data))?;
-        self.taken.insert(successor);
+        let [namesakes, others] = Candidates::around(name, old.kind);
+        let successor = self.first_new(&namesakes, is_unharmed).or_else(|| self.first_new(&others, has_same_data))?;
+        self.take(successor, old.kind);
+        if is_table {
+            return Some(Move::Certain);
+        }
+        self.moved.insert(name, successor);
+
+        let mut remaining = self.remaining_databases.iter();
+        let has_twin =
+            remaining.any(|(other, item)| old.names.resembles(item.names) && *other != name && !is_inside(name, other));
         let letters = |name: &str| name.replace(|letter: char| letter.is_ascii_digit(), "");
-        let is_numbered = old.kind == ItemKind::Database && letters(name) == letters(successor);
+        let is_numbered = letters(name) == letters(successor);
         // A name that was in only one backup may be new in each.
         let is_doubtful = if gone.streak > 1 { has_twin || is_numbered } else { has_twin && self.is_second_backup };
         Some(if is_doubtful { Move::Possible } else { Move::Certain })
@@ -114,48 +197,48 @@ impl Moves<'_> {
 
     /// Whether another directory inside `parent` explains its growth. That directory is judged by itself.
     fn has_grown_below(&self, parent: &str, gone: &str, old: &Item) -> bool {
-        let mut inside = self.census.items.iter().filter(|(name, item)| {
+        self.grown_directories.iter().any(|Destination { name, item, previous_files, .. }| {
             item.kind == ItemKind::Directory
-                && !item.is_volatile
+                && are_alike(old.amount(), item.amount().saturating_sub(*previous_files))
                 && *name != gone
-                && ancestors(name).any(|own| own == parent)
-        });
-        inside.any(|(name, item)| {
-            are_alike(old.amount(), item.amount().saturating_sub(self.previous(name).map_or(0, Item::amount)))
+                && is_inside(name, parent)
         })
     }
 
-    fn have_files_moved(&self, name: &str, old: &Item) -> bool {
-        let mut directories = self.census.items.iter().filter(|(other, item)| {
-            *other != name && matches!(item.kind, ItemKind::Directory | ItemKind::Archive) && !item.is_volatile
-        });
-        directories.any(|(other, item)| {
-            let (mut files, mut bytes) = self.previous(other).map_or((0, 0), |before| (before.amount(), before.bytes));
-            let is_parent = ancestors(name).any(|parent| parent == other);
-            if is_parent {
-                // The files inside an archive do not count for the directories around it.
-                let is_archive = |path: &str| self.previous(path).is_some_and(|item| item.kind == ItemKind::Archive);
-                if is_archive(name)
-                    || ancestors(name).take_while(|parent| parent != other).any(is_archive)
-                    || old.is_volatile
-                    || (old.naming != Naming::None && item.naming == Naming::None)
-                {
-                    return false;
-                }
-                (files, bytes) = (files.saturating_sub(old.amount()), bytes.saturating_sub(old.bytes));
+    fn find_files(&mut self, name: &'a str, old: &Item) -> Option<Move> {
+        let parents = ancestors(name).filter_map(|parent| self.destination(parent));
+        let mut destinations = self.grown_directories.iter().copied().chain(parents);
+        let destination = destinations.find(|other| self.has_received(other, name, old) && other.name != name)?.name;
+        drop(destinations);
+        self.moved.insert(name, destination);
+        Some(Move::Certain)
+    }
+
+    /// Whether `destination` seems to have the files of the directory `name`.
+    fn has_received(&self, destination: &Destination<'_>, name: &str, old: &Item) -> bool {
+        let Destination { name: other, item, previous_files: mut files, previous_bytes: mut bytes } = *destination;
+        let is_parent = is_inside(name, other);
+        if is_parent {
+            // The files inside an archive do not count for the directories around it.
+            let is_archive = |path: &str| self.previous(path).is_some_and(|item| item.kind == ItemKind::Archive);
+            if is_archive(name)
+                || ancestors(name).take_while(|parent| *parent != other).any(is_archive)
+                || old.is_volatile
+                || (old.naming != Naming::None && item.naming == Naming::None)
+            {
+                return false;
             }
-            let (more_files, more_bytes) = (item.amount().saturating_sub(files), item.bytes.saturating_sub(bytes));
-            let has_room = self.census.is_incremental || more_bytes.saturating_mul(2) >= old.bytes;
-            let has_same_names = !is_parent
-                && has_room
-                && old.names.resembles(item.names)
-                && more_files.saturating_mul(2) >= old.amount();
-            // Files that have moved up, or into a larger directory, do not determine its smallest hashes.
-            let is_merged = (files > 0 || is_parent)
-                && old.names.may_be_in(item.names)
-                && old.amount().abs_diff(more_files) <= 1
-                && are_alike(old.bytes, more_bytes);
-            has_same_names || (is_merged && !self.has_grown_below(other, name, old))
-        })
+            (files, bytes) = (files.saturating_sub(old.amount()), bytes.saturating_sub(old.bytes));
+        }
+        let (more_files, more_bytes) = (item.amount().saturating_sub(files), item.bytes.saturating_sub(bytes));
+        let has_room = self.census.is_incremental || more_bytes.saturating_mul(2) >= old.bytes;
+        let has_same_names =
+            !is_parent && has_room && old.names.resembles(item.names) && more_files.saturating_mul(2) >= old.amount();
+        // Files that have moved up, or into a larger directory, do not determine its smallest hashes.
+        let is_merged = (files > 0 || is_parent)
+            && old.names.may_be_in(item.names)
+            && old.amount().abs_diff(more_files) <= 1
+            && are_alike(old.bytes, more_bytes);
+        has_same_names || (is_merged && !self.has_grown_below(other, name, old))
     }
 }

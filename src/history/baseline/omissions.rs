@@ -1,10 +1,12 @@
 //! Tells the items that a narrower scope leaves out from those that were lost in the same night.
 
+use std::collections::BTreeMap;
+
 use globset::Glob;
 
 use super::comparison::Baseline;
 use super::tracked::Tracked;
-use crate::census::{ItemKind, ancestors};
+use crate::census::{ItemKind, ancestors, inside};
 
 impl Baseline {
     /// Marks each item that the latest backup is the first to lack, unless one of the `omitted` paths and patterns
@@ -19,10 +21,10 @@ impl Baseline {
             self.items.iter().filter(|(_, tracked)| is_new(tracked)).partition(is_omitted);
 
         // A directory also counts as lost if nearly all of its files were in the omitted ones.
-        let is_inside = |inner: &str, outer: &str| ancestors(inner).any(|parent| parent == outer);
-        let is_outermost = |name: &str| !left_out.iter().any(|(outer, _)| is_inside(name, outer));
+        let left_out: BTreeMap<_, _> = left_out.into_iter().map(|(name, tracked)| (name.clone(), tracked)).collect();
+        let is_outermost = |name: &str| !ancestors(name).any(|outer| left_out.contains_key(outer));
         let has_lost_more = |(name, tracked): &(&String, &Tracked)| {
-            let inner = left_out.iter().filter(|(inner, _)| is_inside(inner, name) && is_outermost(inner));
+            let inner = inside(&left_out, name).filter(|(inner, _)| is_outermost(inner));
             let omitted_files = inner.map(|(_, inner)| inner.item.amount()).fold(0, u64::saturating_add);
             let left = tracked.absence.as_ref().and_then(|absence| absence.left).unwrap_or_default();
             omitted_files == 0 || tracked.item.amount().saturating_sub(omitted_files) > left.amount().saturating_mul(2)

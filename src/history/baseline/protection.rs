@@ -2,6 +2,7 @@
 //! three largest other losses, until the user gives it up. The losses of one night share an archive, and count as one.
 
 use std::cmp::Reverse;
+use std::collections::BTreeSet;
 
 use veritar_core::{base_name, parent_path};
 
@@ -13,7 +14,7 @@ const NEWEST_LOSSES: usize = 5;
 const LARGEST_LOSSES: usize = 3;
 
 /// A baseline remembers the accepted losses of this many databases.
-const MAX_ACCEPTED_DATABASES: usize = 256;
+const MAX_ACCEPTED_DATABASES: usize = 1 << 15;
 
 impl Baseline {
     /// Ends the protection of the losses whose last archive the user has let expire. A database or a named path is
@@ -40,9 +41,14 @@ impl Baseline {
     /// Replaces the list of losses. Returns the largest loss of each archive that the limit has displaced.
     pub(super) fn protect(&mut self, mut losses: Vec<Loss>) -> Vec<Loss> {
         // A protection that has ended does not come back, because its archive is probably gone.
-        for earlier in self.losses.iter().filter(|earlier| !earlier.is_protected) {
-            for loss in losses.iter_mut().filter(|loss| loss.last == earlier.last) {
-                loss.is_protected &= loss.is_always_protected() && !earlier.is_always_protected();
+        let ended = self.losses.iter().filter(|earlier| !earlier.is_protected);
+        let ended: BTreeSet<_> = ended.map(|earlier| (&earlier.last, earlier.is_always_protected())).collect();
+        for (last, was_permanent) in ended {
+            for loss in losses.iter_mut().filter(|loss| loss.last == *last) {
+                let is_newly_permanent = loss.is_always_protected() && !was_permanent;
+                if !is_newly_permanent {
+                    loss.is_protected = false;
+                }
             }
         }
         let displaced: Vec<Loss> = displaced(&losses, NEWEST_LOSSES).into_iter().cloned().collect();
@@ -50,10 +56,9 @@ impl Baseline {
             loss.is_protected &= displaced.iter().all(|other| other.last != loss.last);
         }
 
-        self.superseded.retain(|superseded| {
-            let own = &superseded.loss;
-            losses.iter().any(|loss| loss.is_protected && loss.name == own.name && loss.last == own.last)
-        });
+        let protected: BTreeSet<(&String, &Sighting)> =
+            losses.iter().filter(|loss| loss.is_protected).map(|loss| (&loss.name, &loss.last)).collect();
+        self.superseded.retain(|superseded| protected.contains(&(&superseded.loss.name, &superseded.loss.last)));
         losses.sort_by_key(|loss| Reverse((loss.is_severe, loss.last.sequence, loss.bytes)));
         self.losses = losses;
         displaced

@@ -15,7 +15,7 @@ use super::acceptance::ItemChoices;
 use super::comparison::Baseline;
 use super::loss::{Loss, Sighting};
 use super::tracked::Tracked;
-use crate::census::{Census, Item, ItemKind, ancestors};
+use crate::census::{Census, Item, ItemKind, inside};
 use crate::size::is_nearly_all;
 
 /// A loss that is no longer reported, although its data has not returned.
@@ -95,7 +95,7 @@ impl Baseline {
         let newcomer = tracked.newcomer()?;
         let is_lost = match now {
             Some(now) => newcomer.has_collapsed(now, is_size_known),
-            None => census.proves_absence(&loss.name, &newcomer.item, tracked.rank),
+            None => census.proves_absence(&loss.name, &newcomer.item, tracked.key()),
         };
         let Item { count, bytes, .. } = newcomer.item;
         let since = Some(self.latest().time);
@@ -113,10 +113,10 @@ impl Baseline {
         }
         // A subdirectory that explains the change is judged by itself.
         let has_changed = |(inner, tracked): (&String, &Tracked)| {
-            let is_inside = tracked.last.is_none() && ancestors(inner).any(|parent| parent == name);
-            is_inside && census.items.get(inner).is_none_or(|now| now.amount() <= tracked.item.amount() / 2)
+            tracked.last.is_none()
+                && census.items.get(inner).is_none_or(|now| now.amount() <= tracked.item.amount() / 2)
         };
-        if self.items.iter().any(has_changed) {
+        if inside(&self.items, name).any(has_changed) {
             return None;
         }
         let (last, since) = (previous.clone(), Some(self.latest().time));
@@ -126,10 +126,8 @@ impl Baseline {
 
     /// Whether an absent database or named file is back with about its old size, and its tables with their old rows.
     fn is_same_database_or_file(&self, loss: &Loss, before: &Item, now: &Item, census: &Census) -> bool {
-        let mut tables = self.items.iter().filter(|(name, table)| {
-            let is_inside = ancestors(name).any(|parent| parent == loss.name);
-            is_inside && !table.item.is_volatile && table.last.as_ref() == Some(&loss.last)
-        });
+        let mut tables = inside(&self.items, &loss.name)
+            .filter(|(_, table)| !table.item.is_volatile && table.last.as_ref() == Some(&loss.last));
         matches!(before.kind, ItemKind::Database | ItemKind::File)
             && has_as_much(before, now)
             && tables.all(|(name, table)| {

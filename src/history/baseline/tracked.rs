@@ -7,7 +7,7 @@ use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
 use super::loss::Sighting;
-use crate::census::{Item, ItemKind, Naming, Rank};
+use crate::census::{Item, ItemKey, ItemKind, LOST_FACTOR, Naming, Rank};
 
 /// An item is expected once it had data in this many backups in a row.
 const MIN_STREAK: u64 = 3;
@@ -17,9 +17,6 @@ const MIN_NAMED_STREAK: u64 = 2;
 
 /// A directory with fewer files is not reported, unless the user has named it.
 const MIN_FILES: u64 = 3;
-
-/// An item is lost if at most one in this many files or rows is left.
-const LOST_FACTOR: u64 = 10;
 
 /// A directory with more files is not taken for an empty mount point.
 const MAX_MARKER_FILES: u64 = 2;
@@ -37,7 +34,10 @@ const WARNING_BACKUPS: u64 = 5;
 pub(super) struct Tracked {
     /// The item in the last backup that had it.
     pub(super) item: Item,
-    pub(super) rank: Rank,
+    rank: Rank,
+    /// A hash of the last component of its path.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    name_hash: Option<u32>,
     /// Its count or size in the backup before that, if that was lower.
     #[serde(skip_serializing_if = "Option::is_none")]
     before: Option<u64>,
@@ -53,7 +53,7 @@ pub(super) struct Tracked {
     #[serde(skip_serializing_if = "Option::is_none")]
     pub(super) last: Option<Sighting>,
     #[serde(skip_serializing_if = "Option::is_none")]
-    pub(super) absence: Option<Absence>,
+    pub(super) absence: Option<Box<Absence>>,
 }
 
 /// The time for which an item has been missing.
@@ -98,8 +98,12 @@ fn is_zero(number: &u64) -> bool {
 }
 
 impl Tracked {
+    pub(super) fn key(&self) -> ItemKey {
+        ItemKey { rank: self.rank, name_hash: self.name_hash }
+    }
+
     /// Records that the latest backup has the item.
-    pub(super) fn see(&mut self, item: Item, rank: Rank, is_size_known: bool) {
+    pub(super) fn see(&mut self, item: Item, key: ItemKey, is_size_known: bool) {
         if let Some(absence) = self.absence.take() {
             // A cache is refilled with other files. If the same ones return, their disk was not mounted.
             let was_outage = item.kind != ItemKind::Table && self.item.names.resembles(item.names);
@@ -111,7 +115,7 @@ impl Tracked {
         let is_comparable = self.streak > 0 && self.item.count.is_some() == item.count.is_some();
         self.before = Some(self.item.amount()).filter(|before| is_comparable && *before < item.amount());
         self.item = Item { bytes: if is_size_known { item.bytes } else { item.bytes.max(self.item.bytes) }, ..item };
-        self.rank = rank;
+        (self.rank, self.name_hash) = (key.rank, key.name_hash);
         self.streak = self.streak.saturating_add(1);
         self.last = None;
     }
@@ -119,7 +123,7 @@ impl Tracked {
     /// Returns the item that is left once its loss is accepted.
     pub(super) fn remainder(&self) -> Option<Self> {
         let item = self.absence.as_ref()?.remainder?;
-        Some(Self { item, rank: self.rank, streak: 1, ..Self::default() })
+        Some(Self { item, rank: self.rank, name_hash: self.name_hash, streak: 1, ..Self::default() })
     }
 
     /// Returns the data that is in the place of a lost item, once it would be expected as an item of its own.
@@ -225,6 +229,6 @@ impl Tracked {
     pub(super) fn is_long_gone(&self, now: Timestamp) -> bool {
         let has_lasted =
             |absence: &Absence| absence.backups >= WARNING_BACKUPS && now.duration_since(absence.since) >= WARNING_TIME;
-        !self.is_severe() && !self.is_still_named() && self.absence.as_ref().is_some_and(has_lasted)
+        !self.is_severe() && !self.is_still_named() && self.absence.as_deref().is_some_and(has_lasted)
     }
 }

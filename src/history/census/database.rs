@@ -2,15 +2,13 @@
 
 use veritar_core::TableSizes;
 
-use super::items::{Census, Item, ItemKind, Rank};
+use super::gaps::ItemClass;
+use super::items::{Census, Item, ItemKind};
 use super::names::{stable_name, stable_table_name};
 use super::place::joined;
 use super::roles::is_volatile_table;
-use super::selection::Selection;
+use super::selection::Selections;
 use super::sketch::short_hash;
-
-pub(super) const MAX_DATABASES: usize = 128;
-pub(super) const MAX_TABLES: usize = 256;
 
 /// An SQLite file below this size may be unimportant.
 const SMALL_FILE_BYTES: u64 = 1 << 20;
@@ -29,8 +27,7 @@ pub struct DatabaseSize<'a> {
 impl DatabaseSize<'_> {
     /// Returns a census in which the empty path is the database, and the bytes of its volatile tables.
     pub fn census(self) -> (Census, u64) {
-        let mut databases = Selection::<MAX_DATABASES>::default();
-        let mut tables = Selection::<MAX_TABLES>::default();
+        let mut items = Selections::default();
         let empty = Item { kind: ItemKind::Database, count: Some(0), ..Item::default() };
         let mut whole = Item { is_minor: self.is_live_file && self.bytes < SMALL_FILE_BYTES, ..empty };
         let mut volatile_bytes = 0_u64;
@@ -42,7 +39,7 @@ impl DatabaseSize<'_> {
             let item =
                 Item { kind: ItemKind::Table, count: table.rows, bytes: table.bytes, is_volatile, ..Item::default() };
             if item.amount() > 0 && !name.is_empty() {
-                tables.add(&joined(&database, &name), item);
+                items.add(&joined(&database, &name), item);
             }
             if is_volatile {
                 volatile_bytes = volatile_bytes.saturating_add(table.bytes);
@@ -51,19 +48,17 @@ impl DatabaseSize<'_> {
                 share.names.add(short_hash(name.as_bytes()));
                 whole.add(&share);
                 if !database.is_empty() {
-                    databases.add(&database, share);
+                    items.add(&database, share);
                 }
             }
         }
-        databases.add("", Item { bytes: self.bytes.saturating_sub(volatile_bytes), ..whole });
+        items.add("", Item { bytes: self.bytes.saturating_sub(volatile_bytes), ..whole });
         if self.tables.is_incomplete {
-            let all_below = Some(Rank::default().below("database"));
-            databases.cut_at(all_below);
-            tables.cut_at(all_below);
+            items.add_unknown_gap(ItemClass::Tables, "");
+            if self.tables.listed.iter().any(|table| !table.database.is_empty()) {
+                items.add_unknown_gap(ItemClass::Databases, "");
+            }
         }
-
-        let (database_cut, table_cut) = (databases.cut, tables.cut);
-        let items = tables.into_items().chain(databases.into_items()).collect();
-        (Census { version: Census::VERSION, items, database_cut, table_cut, ..Census::default() }, volatile_bytes)
+        (items.into_census(), volatile_bytes)
     }
 }

@@ -10,8 +10,13 @@ use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
 use super::fingerprint::Fingerprint;
+use super::gaps::{Gap, ItemClass, ItemKey};
+use super::paths::{ancestors, inside};
 use super::period::Period;
 use super::sketch::{Sketch, short_hash};
+
+/// An item is lost if at most one in this many files or rows is left.
+pub(crate) const LOST_FACTOR: u64 = 10;
 
 /// The totals for the main parts of a backup.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
@@ -25,7 +30,10 @@ pub struct Census {
     /// The directories of years and months, with their dates.
     #[serde(skip_serializing_if = "BTreeMap::is_empty")]
     pub(crate) periods: BTreeMap<String, Item>,
-    /// The rank from which directories and inner archives were not recorded.
+    /// The items that were left out, by their class and the path of their parent.
+    #[serde(skip_serializing_if = "BTreeMap::is_empty")]
+    pub(crate) gaps: BTreeMap<ItemClass, BTreeMap<String, Gap>>,
+    /// The rank from which directories and inner archives may be left out. It only counts if there are no `gaps`.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub(crate) directory_cut: Option<Rank>,
     /// The same for databases and unread members.
@@ -67,7 +75,8 @@ impl Census {
     /// Whether the item `name` is a year or month, and no older one is among the items.
     pub(crate) fn has_rotated_away(&self, name: &str, item: &Item) -> bool {
         let Some(period) = item.period else { return false };
-        let mut periods = self.items.iter().filter_map(|(other, item)| Some((other, item.period?)));
+        let collection = inside(&self.items, period.collection(name).unwrap_or_default());
+        let mut periods = collection.filter_map(|(other, item)| Some((other, item.period?)));
         !periods.any(|(other, older)| older.ends_before(period) && older.collection(other) == period.collection(name))
     }
 
@@ -82,7 +91,7 @@ impl Census {
     /// Returns the state of an item of another census. It is empty if the item is absent, and `None` if it is unknown.
     pub fn state_of(&self, name: &str, item: &Item) -> Option<Item> {
         let own = self.items.get(name).filter(|own| own.kind != ItemKind::Unread).copied();
-        own.or_else(|| self.proves_absence(name, item, Rank::of(name)).then(Item::default))
+        own.or_else(|| self.proves_absence(name, item, ItemKey::of(name)).then(Item::default))
     }
 
     /// Whether an item is, or is inside, a member whose format or key is unknown.
@@ -97,8 +106,17 @@ impl Census {
         }
     }
 
+    /// Whether an earlier release has taken this census, and has left out databases or tables for lack of room.
+    pub fn is_only_sample(&self) -> bool {
+        self.gaps.is_empty() && self.database_cut.or(self.table_cut).is_some()
+    }
+
+    pub(super) fn class_of(&self, item: &Item) -> ItemClass {
+        if item.naming != Naming::None && self.has_named_paths { ItemClass::Named } else { ItemClass::of(item) }
+    }
+
     /// Whether an item that the census lacks is known not to be in the backup.
-    pub(crate) fn proves_absence(&self, name: &str, item: &Item, rank: Rank) -> bool {
+    pub(crate) fn proves_absence(&self, name: &str, item: &Item, key: ItemKey) -> bool {
         if item.kind != ItemKind::File && self.is_unreadable(name) {
             return true;
         }
@@ -113,14 +131,19 @@ impl Census {
             ItemKind::Table => self.table_cut,
         };
         let is_unread = |path: &str| self.items.get(path).is_some_and(|item| item.kind == ItemKind::Unread);
-        // An unread member may be among those that were not recorded.
-        let may_be_unchanged = self.is_incremental && (item.has_plain_name || self.database_cut.is_some());
-        cut.is_none_or(|cut| rank < cut) && !is_unread(name) && !ancestors(name).any(is_unread) && !may_be_unchanged
+        // The item, or an unread member around it, may be among those that were not recorded.
+        let may_be_unrecorded = if self.gaps.is_empty() {
+            cut.is_some_and(|cut| key.rank >= cut) || (self.is_incremental && self.database_cut.is_some())
+        } else {
+            self.has_left_out(name, item, key) || self.may_be_in_gap(ItemClass::Unread, name, item, key)
+        };
+        let may_be_unchanged = self.is_incremental && item.has_plain_name;
+        !may_be_unrecorded && !is_unread(name) && !ancestors(name).any(is_unread) && !may_be_unchanged
     }
 }
 
-/// The order in which items are recorded: by the depth of the path, and then by a hash of its last component. An order
-/// by size would make items come and go.
+/// The order in which earlier releases record items: by the depth of the path, and then by a hash of its last
+/// component.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize, JsonSchema)]
 pub(crate) struct Rank(u32);
 
@@ -129,16 +152,15 @@ impl Rank {
         Self(short_hash(name.rsplit('/').next().unwrap_or_default().as_bytes()).into()).below(name)
     }
 
+    pub(super) fn first_inside(parent: &str) -> Self {
+        Self(1 << u16::BITS).below(parent)
+    }
+
     /// Returns the rank that the same item has inside `parent`.
-    pub(super) fn below(self, parent: &str) -> Self {
+    fn below(self, parent: &str) -> Self {
         let depth = u16::try_from(ancestors(parent).count()).unwrap_or(u16::MAX);
         Self(self.0.saturating_add(u32::from(depth) << u16::BITS))
     }
-}
-
-/// Returns `a/b`, `a` and the empty path for `a/b/c`.
-pub(crate) fn ancestors(name: &str) -> impl Iterator<Item = &str> {
-    name.rmatch_indices('/').filter_map(|(slash, _)| name.get(..slash)).chain((!name.is_empty()).then_some(""))
 }
 
 /// A directory, inner archive, database, table or named file.

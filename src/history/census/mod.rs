@@ -4,18 +4,23 @@ mod items;
 mod place;
 mod database;
 mod fingerprint;
+mod gaps;
 mod names;
+mod paths;
 mod period;
 mod profile;
 mod roles;
 mod selection;
 mod sketch;
+mod summary;
 mod taker;
 
 pub use database::DatabaseSize;
+pub(crate) use gaps::ItemKey;
 pub use items::{Census, Item, ItemKind, Unreadable};
-pub(crate) use items::{Naming, Rank, ancestors};
+pub(crate) use items::{LOST_FACTOR, Naming, Rank};
 pub(crate) use names::{is_archive_name, stable_file_name, stable_name};
+pub(crate) use paths::{ancestors, inside, is_inside};
 pub(crate) use place::joined;
 pub use place::{is_volatile_database_path, is_volatile_path, stable_path};
 pub use profile::{

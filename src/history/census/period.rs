@@ -8,7 +8,7 @@ use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 use veritar_core::is_year;
 
-use super::items::ancestors;
+use super::paths::ancestors;
 
 const MONTHS: u8 = 12;
 const YEAR_DIGITS: usize = 4;

@@ -102,6 +102,12 @@ pub struct ArchiveRecord {
     pub unapplied_rules: Vec<String>,
     /// The findings of the verification.
     pub findings: Vec<Finding>,
+    /// The further findings, which were only counted.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub unlisted_findings: Vec<super::UnlistedFindings>,
+    /// The checks that a limit or a read error has prevented, whatever the severity of their findings.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub skipped: Vec<super::Skipped>,
     /// Present on each line of `veritar audit --format jsonl`.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub run: Option<RunVerdict>,

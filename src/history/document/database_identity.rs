@@ -11,7 +11,10 @@ use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
 use super::{Receipt, Scope};
-use crate::census::{Census, ItemKind, short_hash, stable_name};
+use crate::census::{Census, ItemKind, Rank, short_hash, stable_name};
+
+/// A database is identified by this many tables. With more, its short hashes would match those of any other database.
+const SAMPLED_TABLES: usize = 256;
 
 /// A job remembers this many commands besides its own.
 const MAX_EARLIER_COMMANDS: usize = 32;
@@ -47,7 +50,9 @@ impl DatabaseIdentity {
     pub fn of(receipt: &Receipt, census: Option<&Census>) -> Option<Self> {
         let is_database = |census: &&Census| census.items.get("").is_some_and(|item| item.kind == ItemKind::Database);
         let items = census.filter(is_database).into_iter().flat_map(|census| &census.items);
-        let tables = items.filter(|(_, item)| item.kind == ItemKind::Table && !item.is_volatile);
+        let mut tables: Vec<_> = items.filter(|(_, item)| item.kind == ItemKind::Table).collect();
+        tables.sort_by_cached_key(|(name, _)| Rank::of(name));
+        let tables = tables.into_iter().take(SAMPLED_TABLES).filter(|(_, item)| !item.is_volatile);
         let name = receipt.archive_report().and_then(|report| report.database_name());
         let identity = Self {
             name: name.map(|name| stable_name(name).into_owned()),

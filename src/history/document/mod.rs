@@ -22,6 +22,7 @@ mod policy;
 mod run_finding;
 mod scope;
 mod series;
+mod skipped;
 
 use std::borrow::Cow;
 
@@ -50,6 +51,7 @@ pub use rehearsal::{Prerequisite, RehearsalReport, RehearsedArchive, Restored, R
 pub use run_finding::{RunCode, RunFinding};
 pub use scope::Scope;
 pub use series::{Acceptance, Decision, SeriesDecisions, SeriesId, last_without_baseline};
+pub use skipped::{Skipped, UnlistedFindings};
 
 /// The name by which reports identify veritar. It must not change, because stored reports are recognised by it.
 pub const TOOL_NAME: &str = "veritar";

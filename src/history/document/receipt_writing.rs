@@ -12,8 +12,11 @@ use super::{LockInfo, Receipt, RunFinding, VerifiedBytes};
 use crate::baseline::{Baseline, Completeness, ItemChoices, Loss, Sighting};
 use crate::census::Census;
 
-/// The maximum size of a receipt. It is far more than a report with many findings needs.
-pub const MAX_RECEIPT_BYTES: u64 = 16 << 20;
+/// The maximum size of a receipt. It is enough for the loss of every item of a census.
+pub const MAX_RECEIPT_BYTES: u64 = 64 << 20;
+
+/// The report is left out of a larger receipt, which earlier releases could not read.
+const MAX_BYTES_WITH_REPORT: u64 = 16 << 20;
 
 /// A receipt warns about at most this many losses. Its baseline lists all.
 const MAX_LOSS_WARNINGS: usize = 10;
@@ -37,7 +40,7 @@ impl Receipt {
             json
         };
         let json = serialize(self);
-        if json.len() as u64 <= MAX_RECEIPT_BYTES {
+        if json.len() as u64 <= MAX_BYTES_WITH_REPORT {
             return json;
         }
         // A report with very many findings must not prevent the archive from being published.
@@ -59,9 +62,15 @@ impl Receipt {
         let is_silenced = |loss: &Loss| {
             choices.silenced.iter().any(|accepted| accepted.is_exact() && baseline.covers(accepted, loss))
         };
-        let reported = baseline.reported().filter(|loss| !is_silenced(loss)).take(MAX_LOSS_WARNINGS);
-        for loss in reported {
+        let reported: Vec<&Loss> = baseline.reported().filter(|loss| !is_silenced(loss)).collect();
+        for loss in reported.iter().take(MAX_LOSS_WARNINGS) {
             self.add_warning(RunFinding::retention(loss.warning(&self.family)));
+        }
+        if reported.len() > MAX_LOSS_WARNINGS {
+            self.add_warning(RunFinding::retention(format!(
+                "{} items are lost in all; `veritar status --format json` lists them",
+                reported.len()
+            )));
         }
         for loss in displaced {
             self.add_warning(RunFinding::retention(format!(
@@ -77,6 +86,7 @@ impl Receipt {
                 escaped(oldest.archive.as_bytes())
             )));
         }
+        baseline.pack();
         self.baseline = Some(baseline);
     }
 

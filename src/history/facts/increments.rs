@@ -10,8 +10,8 @@ use serde::{Deserialize, Serialize};
 use super::{ChainLink, Facts};
 use crate::census::Census;
 
-/// This many inner archives are examined.
-const MAX_EXAMINED: usize = 4096;
+/// This many inner archives are examined. Each takes about 80 bytes.
+const MAX_EXAMINED: usize = 1 << 18;
 
 /// The facts list this many inner archives. Increments without their full backup come first, and then the newest.
 const MAX_LISTED: usize = 16;
@@ -64,7 +64,14 @@ impl InnerSnapshotArchives {
         let lacks_full_backup = facts.link != ChainLink::Full;
         let own =
             facts.snapshot_archive.map(|content| InnerSnapshotArchive { modified, bytes, lacks_full_backup, content });
-        for archive in own.iter().chain(&facts.inner_snapshot_archives).take(MAX_EXAMINED - self.found.len()) {
+        for archive in own.iter().chain(&facts.inner_snapshot_archives) {
+            // A forgotten full backup can only keep more archives, but an increment must not be overlooked.
+            if self.found.len() >= MAX_EXAMINED {
+                if !archive.lacks_full_backup {
+                    continue;
+                }
+                self.found.pop();
+            }
             let source = facts.census.as_deref().map(Census::common_directory).unwrap_or_default();
             self.found.push((*archive, blake3::hash(source.as_bytes())));
         }

@@ -89,6 +89,15 @@ pub struct Facts {
     pub swarm_network: BTreeMap<String, String>,
 }
 
+impl Facts {
+    /// Returns a warning for each limit that keeps items of the archive from being watched for loss.
+    pub fn skipped_checks(&self) -> Vec<veritar_core::SkippedCheck> {
+        let mut skipped = self.census.as_deref().map(Census::skipped_checks).unwrap_or_default();
+        skipped.extend(self.profile.as_ref().and_then(|profile| profile.essentials.skipped_check()));
+        skipped
+    }
+}
+
 /// The `max-age` of a rule set, and the time of the backup according to that set.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 pub struct AgeRule {

@@ -1,24 +1,25 @@
 //! Records the files of an archive with their digests, because the checksum list that names them may come later.
 //!
 //! Only some rule sets compare checksums, and it can take many members until a rule set recognises the archive. Members
-//! before that point are called *early*. They are recorded just in case, but get less memory.
+//! before that point are called *early*. They are recorded just in case.
 
-use std::collections::HashMap;
+use std::collections::{HashMap, VecDeque};
 
-use veritar_core::{ChecksumAlgorithm, Entry, EntryKind, Limits, known_size, parent_path, to_usize};
+use veritar_core::{ChecksumAlgorithm, Entry, EntryKind, Limits, parent_path, to_usize};
 
-use super::{BackupPart, EarlyFile, FileContent, FileRow, FileTable, UnhashedFile, resolve};
+use super::table::FileHeader;
+use super::{BackupPart, EarlyFile, FileContent, FileTable, resolve};
 use crate::evidence::Evidence;
 use crate::result::ProbeResult;
 
-/// The memory that files may use before any rule set has recognised the archive. It is small, because most archives
-/// turn out to have no checksum list.
-const MAX_EARLY_BYTES: usize = 16 << 20;
-
-/// Collects the members of an archive, up to a memory limit.
+/// Collects the members of an archive, up to the limit `checksum-bytes`.
 #[derive(Debug, Default)]
 pub struct ArchiveFiles {
     members: FileTable,
+    /// Whether an early file was left to a second pass.
+    has_unhashed_files: bool,
+    /// The files whose probes have not finished, in the order of the archive.
+    probed: VecDeque<FileHeader>,
     /// The highest offset of any member so far.
     last_offset: u64,
     /// For the offset of each hard link that was held back, the offset of the member after which it was delivered. In
@@ -26,6 +27,8 @@ pub struct ArchiveFiles {
     delayed_links: HashMap<u64, u64>,
     /// The number of files that were not recorded, because no rule needed them when they were read.
     skipped: u64,
+    /// Whether a sparse file was recorded without digests.
+    has_unhashed_sparse_file: bool,
     max_bytes: usize,
     is_full: bool,
     has_list: bool,
@@ -46,8 +49,16 @@ impl ArchiveFiles {
         self.last_offset = self.last_offset.max(entry.offset);
     }
 
+    /// Notes that [`member_probe`](super::member_probe) has begun to read a file.
+    pub fn begin_probed_file(&mut self, entry: &Entry<'_>) {
+        self.probed.push_back(FileHeader::of(entry));
+    }
+
     /// Adds the member at `offset`. `result` comes from [`member_probe`](super::member_probe), and has its digests.
     pub fn add_file(&mut self, offset: u64, result: &ProbeResult) {
+        // The probe of an incomplete file has no result.
+        let header = std::iter::from_fn(|| self.probed.pop_front()).find(|header| header.offset == offset);
+        let modified = header.map_or(0, |header| header.modified);
         let sha256 = result.sha256.as_ref().map(|digest| (ChecksumAlgorithm::Sha256, digest.as_slice()));
         for evidence in &result.evidence {
             let Evidence::Files(files) = evidence else { continue };
@@ -56,30 +67,28 @@ impl ArchiveFiles {
             }
             for file in files.iter() {
                 let FileContent::Digests(digests) = file.content else { continue };
-                self.members.add(file.path, file.size, offset, digests.iter().chain(sha256));
+                let header = FileHeader { size: file.size, offset, modified };
+                self.members.add_member(&file.path, header, digests.iter().chain(sha256));
             }
         }
         self.enforce_limit();
     }
 
-    /// Adds a complete file without its digests, unless there are too many. `path` must be normalised.
-    ///
-    /// The space for the digests is reserved at once. The limits therefore apply to the same files, whether the digests
-    /// arrive soon, late or never.
-    pub fn add_early_file(&mut self, path: &[u8], size: u64, offset: u64) -> Option<FileRow> {
-        if self.is_full {
-            return None;
+    /// Adds a complete early file.
+    pub fn add_early_file(&mut self, file: &EarlyFile, sha256: &[u8; 32]) {
+        if !self.is_full {
+            let crc32c = file.crc32c.to_le_bytes();
+            let digests = [(ChecksumAlgorithm::Crc32c, &crc32c[..]), (ChecksumAlgorithm::Sha256, sha256)];
+            self.members.add_member(&file.path, file.header, digests);
+            self.enforce_limit();
         }
-        let index = self.members.add_unhashed(path, known_size(size), offset);
-        self.enforce_limit();
-        Some(FileRow(index))
     }
 
-    /// Stores the digests of an early file.
-    pub fn set_digests(&mut self, file: &EarlyFile, sha256: &[u8; 32]) {
-        if let Some(FileRow(index)) = file.row {
-            self.members.set_digests(index, file.crc32c, sha256);
-        }
+    /// Adds a sparse file without its digests.
+    pub fn add_sparse_file(&mut self, path: &[u8], entry: &Entry<'_>) {
+        self.has_unhashed_sparse_file = true;
+        self.members.add_member(path, FileHeader::of(entry), []);
+        self.enforce_limit();
     }
 
     /// Notes the checksum lists in the result of a probe.
@@ -96,16 +105,25 @@ impl ArchiveFiles {
         self.has_list
     }
 
-    /// Whether a checksum list may need digests that have not been computed.
-    pub fn lacks_needed_digests(&self) -> bool {
-        self.has_list && self.unhashed_after(None).is_some()
+    /// Adds a complete early file whose digests are left to a second pass.
+    pub fn add_unhashed_file(&mut self, file: &EarlyFile) {
+        if !self.is_full {
+            self.has_unhashed_files = true;
+            self.members.add_unhashed(&file.path, file.header);
+            self.enforce_limit();
+        }
     }
 
-    /// Returns the next early file that has no digests, in the order of the archive.
-    pub fn unhashed_after(&self, previous: Option<FileRow>) -> Option<UnhashedFile<'_>> {
-        let start = previous.map_or(0, |FileRow(index)| index.saturating_add(1));
-        let (index, file) = self.members.next_unhashed(start)?;
-        Some(UnhashedFile { row: FileRow(index), offset: file.offset, path: file.path, size: file.size })
+    /// Whether a checksum list may need digests that have not been computed.
+    pub fn lacks_needed_digests(&self) -> bool {
+        self.has_list && self.has_unhashed_files && !self.is_full
+    }
+
+    /// Removes the files without digests, and returns them in the order of the archive. The caller must add each again.
+    pub fn take_unhashed_files(&mut self) -> impl Iterator<Item = EarlyFile> + use<> {
+        self.has_unhashed_files = false;
+        let files = self.members.take_unhashed();
+        files.map(|file| EarlyFile { path: file.path.to_vec(), header: file.header(), crc32c: 0 })
     }
 
     /// Adds a member whose content is not compared, such as a link, a directory, or an inner archive that is treated as
@@ -124,17 +142,6 @@ impl ArchiveFiles {
             self.members.add_other(path, entry, target.as_deref());
             self.enforce_limit();
         }
-    }
-
-    /// Whether there is room for more files while no rule set recognises the archive.
-    pub fn has_early_room(&self) -> bool {
-        self.members.held_bytes() < MAX_EARLY_BYTES
-    }
-
-    /// Like [`Self::has_early_room`], but for directories and links. They get extra room, because there are few of them
-    /// and a PostgreSQL server needs some of them to start.
-    pub fn has_early_room_for_directories(&self) -> bool {
-        self.members.held_bytes() < MAX_EARLY_BYTES.saturating_mul(2)
     }
 
     /// Records which other archives of a PostgreSQL backup are in the same directory as this one.
@@ -165,15 +172,21 @@ impl ArchiveFiles {
     }
 
     /// Returns a key that sorts members, given by their offsets, in the order in which they are extracted.
-    pub(super) fn extraction_order(&self, offset: u64) -> (u64, Option<u64>) {
-        match self.delayed_links.get(&offset) {
-            Some(&predecessor) => (predecessor, Some(offset)),
-            None => (offset, None),
-        }
+    pub(super) fn extraction_order(&self, offset: u64) -> u64 {
+        // No member is as short as one byte.
+        self.delayed_links.get(&offset).map_or(offset, |predecessor| predecessor.saturating_add(1))
     }
 
-    pub(crate) fn skipped(&self) -> u64 {
+    pub(super) fn skipped(&self) -> u64 {
         self.skipped
+    }
+
+    pub(super) fn has_unhashed_sparse_file(&self) -> bool {
+        self.has_unhashed_sparse_file
+    }
+
+    pub(super) fn max_bytes(&self) -> usize {
+        self.max_bytes
     }
 
     /// Whether there were too many files.

@@ -7,13 +7,16 @@
 //!   *WAL* (write-ahead log) that the manifest names.
 //! - The *table of contents* of a dump by `pg_dump`, which names the data files but has no checksums.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet, HashSet};
 use std::sync::Arc;
 
 use veritar_core::code::{self, Code, Severity};
-use veritar_core::{Limits, base_name, escaped_short, hex, normalized, parent_path, split_path, to_u64, to_usize};
+use veritar_core::{
+    Limits, SkippedCheck, base_name, escaped_short, hex, normalized, parent_path, split_path, to_u64, to_usize,
+};
 
 use super::disk::{Disk, RestoredFile};
+use super::index::FileSet;
 use super::packed_backups::without_packed_backups;
 use super::relocation::{below as path_relative_to, relocated};
 use super::{ArchiveFiles, ChecksumList, DigestNeed, File, FileContent, FileTable, resolve};
@@ -75,28 +78,30 @@ impl ChecksumComparison {
     /// Runs all comparisons. Call it after the archive was read to its end.
     pub fn finish(&self, archive: &ArchiveFiles) -> ChecksumReport {
         let mut faults = Faults::default();
-        if archive.is_full() || self.held_bytes.saturating_add(archive.members().held_bytes()) > self.max_bytes {
+        let has_room = self.held_bytes.saturating_add(archive.members().held_bytes()) <= self.max_bytes;
+        let Some(Ok(disk)) = has_room.then(|| Disk::new(archive, &self.sources)) else {
             let message =
                 "checksums not compared because there are too many files; raise --limit checksum-bytes=N".to_owned();
             faults.add(&code::LIMIT_REACHED, None, message);
             return ChecksumReport { faults: faults.kept, compared_lists: Vec::new() };
-        }
+        };
 
-        let disk = Disk::new(archive, &self.sources);
         let sources = without_packed_backups(&self.sources, &disk, &mut faults);
         let directories = DataDirectories::new(&sources);
         directories.check(&disk, archive, &mut faults);
 
         // The archive of a tablespace starts with a directory `PG_VERSION_DATE`, and `pg_wal.tar` contains WAL. Neither
         // can be restored without `base.tar`.
-        let is_part_of_backup = disk.has_prefix(b"PG_") || !disk.wal(b"").is_empty();
+        let is_part_of_backup = || disk.has_prefix(b"PG_") || !disk.wal(b"").is_empty();
         let is_base_missing = archive.has_sibling("base") == Some(false) && !directories.are_known();
-        if is_part_of_backup && is_base_missing {
+        if is_base_missing && is_part_of_backup() {
             let message = "this archive is only one part of the backup, and there is no base.tar next to it".to_owned();
             faults.add(&code::CHECKSUM_MISSING, None, message);
         }
 
         let mut compared_lists = Vec::new();
+        let mut searched_parents = HashSet::new();
+        let mut has_read_error = false;
         let mut lookups_left = disk.len().saturating_add(1).saturating_mul(LOOKUPS_PER_FILE);
         for source in sources.iter() {
             for evidence in &source.result.evidence {
@@ -116,7 +121,8 @@ impl ChecksumComparison {
                     list,
                     disk: &disk,
                     directories: &directories,
-                    skipped: archive.skipped(),
+                    has_unhashed_sparse_file: archive.has_unhashed_sparse_file(),
+                    searched_parents: &mut searched_parents,
                     faults: &mut faults,
                 };
                 let lookups = comparison.lookups();
@@ -128,10 +134,20 @@ impl ChecksumComparison {
                 lookups_left = lookups_left.saturating_sub(lookups);
                 comparison.compare();
                 compared_lists.push(Arc::clone(&source.result));
+                has_read_error |= list.has_read_error();
             }
+        }
+        if has_read_error || disk.has_read_error() {
+            return ChecksumReport { faults: vec![unreadable_spool()], compared_lists: Vec::new() };
         }
         ChecksumReport { faults: faults.kept, compared_lists }
     }
+}
+
+/// Returns the fault that replaces all others if files were lost on their way through the temporary file.
+pub(super) fn unreadable_spool() -> ComparedFault {
+    let message = "checksums not compared because a temporary file could not be read; set TMPDIR to another disk";
+    ComparedFault::new(&code::CHECKSUM_NOT_COMPARED, message.to_owned())
 }
 
 /// Compares one checksum list with the files of the archive.
@@ -140,9 +156,9 @@ struct ListComparison<'a, 'f> {
     list: &'a ChecksumList,
     disk: &'a Disk<'a>,
     directories: &'a DataDirectories<'a>,
-    /// The number of files that were passed over before a rule set recognised the archive. A listed file that seems to
-    /// be missing could be one of them.
-    skipped: u64,
+    has_unhashed_sparse_file: bool,
+    /// The directories that were searched for dumps without a table of contents.
+    searched_parents: &'f mut HashSet<Vec<u8>>,
     faults: &'f mut Faults,
 }
 
@@ -170,7 +186,7 @@ struct Counts {
 impl<'a> ListComparison<'a, '_> {
     /// The number of files that the comparison examines in addition to the listed ones.
     fn lookups(&self) -> usize {
-        let directory = self.list.complete_directory.as_deref().map_or(0, |directory| self.disk.below(directory).len());
+        let directory = self.list.complete_directory.as_deref().map_or(0, |directory| self.disk.count_below(directory));
         let wal = if self.list.wal_ranges.is_empty() { 0 } else { self.disk.len() };
         directory.saturating_add(wal)
     }
@@ -211,17 +227,16 @@ impl<'a> ListComparison<'a, '_> {
 
     fn compare_relative_paths(&mut self, files: &FileTable, counts: &mut Counts) {
         for listed in files.iter() {
-            let count = match self.find_file(listed.path) {
-                Some(found) => match self.compare_file(listed, found) {
+            let count = match self.find_file(&listed.path) {
+                Some(found) => match self.compare_file(&listed, &found) {
                     Compared::Yes => &mut counts.compared,
                     Compared::WithoutChecksum => &mut counts.without_checksum,
                     Compared::NotComputed => &mut counts.not_computed,
                 },
-                None if self.skipped > 0 => &mut counts.not_computed,
                 None => {
-                    let path_exists = self.disk.at(listed.path).is_some();
+                    let path_exists = self.disk.at(&listed.path).is_some();
                     let state = if path_exists { "not a regular file after a restore" } else { "missing" };
-                    let message = format!("{} is listed, but {state}", escaped_short(listed.path));
+                    let message = format!("{} is listed, but {state}", escaped_short(&listed.path));
                     self.add_to_list(&code::CHECKSUM_MISSING, message);
                     continue;
                 }
@@ -234,7 +249,7 @@ impl<'a> ListComparison<'a, '_> {
     /// archive need not start at the root directory.
     fn compare_absolute_paths(&mut self, counts: &mut Counts) {
         for listed in self.list.absolute.iter() {
-            let result = self.disk.file(listed.path).map(|found| self.compare_file(listed, found));
+            let result = self.disk.file(&listed.path).map(|found| self.compare_file(&listed, &found));
             let count = match result {
                 Some(Compared::Yes) => &mut counts.compared,
                 Some(Compared::WithoutChecksum) => &mut counts.without_checksum,
@@ -247,12 +262,12 @@ impl<'a> ListComparison<'a, '_> {
 
     /// Adds one fault for each reason why listed files were not compared.
     fn report_not_compared(&mut self, counts: &Counts) {
-        let reason = match self.skipped {
-            0 => {
+        let reason = match self.has_unhashed_sparse_file {
+            false => {
                 "the list is stored after them and uses an algorithm that is not computed by default; put the list \
                  first in the archive"
             }
-            _ => "they were read before the archive was recognised; select the rule set with --rules",
+            true => "they were read before the archive was recognised; select the rule set with --rules",
         };
         self.add_not_compared(counts.not_computed, reason, Severity::Error);
 
@@ -281,10 +296,10 @@ impl<'a> ListComparison<'a, '_> {
     fn check_has_rows(&mut self, files: &FileTable) {
         let mut tables = 0_u64;
         for listed in files.iter() {
-            let Some(found) = self.find_file(listed.path) else { continue };
+            let Some(found) = self.find_file(&listed.path) else { continue };
             // A file of unknown size is assumed to have rows.
             let size = found.file.size.unwrap_or(u64::MAX);
-            match postgres::has_rows(base_name(found.file.path), size) {
+            match postgres::has_rows(base_name(&found.file.path), size) {
                 Some(true) => return,
                 Some(false) => tables = tables.saturating_add(1),
                 None => {}
@@ -310,17 +325,17 @@ impl<'a> ListComparison<'a, '_> {
         self.faults.add_for(self.source, code, message);
     }
 
-    fn compare_file(&mut self, listed: File<'_>, found: RestoredFile<'_>) -> Compared {
-        let list = escaped_short(&self.source.path);
+    fn compare_file(&mut self, listed: &File, found: &RestoredFile<'_>) -> Compared {
+        let list = || escaped_short(&self.source.path);
         if let (Some(expected), Some(size)) = (listed.size, found.file.size)
             && expected != size
         {
-            let message = format!("{}size is {size} bytes, but {list} states {expected}", found.subject());
+            let message = format!("{}size is {size} bytes, but {} states {expected}", found.subject(), list());
             self.faults.add(&code::CHECKSUM_MISMATCH, Some(found.member()), message);
             return Compared::Yes;
         }
 
-        let (FileContent::Digests(expected), FileContent::Digests(actual)) = (listed.content, found.file.content)
+        let (FileContent::Digests(expected), FileContent::Digests(actual)) = (&listed.content, &found.file.content)
         else {
             return Compared::Yes;
         };
@@ -337,7 +352,7 @@ impl<'a> ListComparison<'a, '_> {
             let is_reversed = expected.len() == 4 && expected.iter().eq(actual.iter().rev());
             if expected != actual && !is_reversed {
                 let (name, actual, expected) = (algorithm.as_str(), hex(actual), hex(expected));
-                let message = format!("{}{name} is {actual}, but {list} states {expected}", found.subject());
+                let message = format!("{}{name} is {actual}, but {} states {expected}", found.subject(), list());
                 self.faults.add(&code::CHECKSUM_MISMATCH, Some(found.member()), message);
                 break;
             }
@@ -365,9 +380,9 @@ impl<'a> ListComparison<'a, '_> {
         let mut previous_offset = self.source.offset;
         // Only the data files of tables are checked. The files of large objects follow a different order.
         for listed in self.list.files.iter().filter(|file| file.path.ends_with(b".dat")) {
-            let Some(found) = self.disk.file(listed.path) else { continue };
+            let Some(found) = self.disk.file(&listed.path) else { continue };
             if found.file.offset < previous_offset {
-                let name = escaped_short(listed.path);
+                let name = escaped_short(&listed.path);
                 problem.get_or_insert_with(|| format!("{name} is stored earlier than the table of contents requires"));
             }
             previous_offset = found.file.offset;
@@ -384,18 +399,21 @@ impl<'a> ListComparison<'a, '_> {
         let list_path = normalized(&self.source.path);
         let (list_directory, name) = split_path(&list_path);
         let parent = parent_path(list_directory);
-        let mut directories: Vec<&[u8]> = Vec::new();
+        if !self.searched_parents.insert(parent.to_vec()) {
+            return;
+        }
+        let mut directories = BTreeSet::new();
         for found in self.disk.below(parent) {
-            let directory = parent_path(found.file.path);
+            let directory = parent_path(&found.file.path);
             let is_sibling = directory != list_directory && !directory.is_empty() && parent_path(directory) == parent;
-            let is_sibling_data = is_sibling && is_table_data_name(base_name(found.file.path));
-            if is_sibling_data && directories.last() != Some(&directory) {
-                directories.push(directory);
+            let is_sibling_data = is_sibling && is_table_data_name(base_name(&found.file.path));
+            if is_sibling_data {
+                directories.insert(directory.to_vec());
             }
         }
 
         for directory in directories {
-            let table_of_contents = [directory, b"/", name].concat();
+            let table_of_contents = [&directory[..], b"/", name].concat();
             if self.disk.at(&table_of_contents).is_none() {
                 let message =
                     format!("{} is missing, so pg_restore cannot read this dump", escaped_short(&table_of_contents));
@@ -407,23 +425,20 @@ impl<'a> ListComparison<'a, '_> {
     /// Reports files that a complete list does not name.
     fn find_unlisted(&mut self, files: &FileTable) {
         let Some(directory) = &self.list.complete_directory else { return };
-        // A listed path can lead through a symbolic link, as it does for a tablespace. Collect the paths that the files
-        // really have in the archive.
-        let actual_path = |file: File<'_>| {
-            let found = self.disk.at(file.path).or_else(|| self.disk.file(file.path));
-            found.map(|found| found.file.path)
-        };
-        let mut listed: Vec<&[u8]> = files.iter().filter_map(actual_path).collect();
-        listed.sort_unstable();
+        // A listed path can lead through a symbolic link, as it does for a tablespace.
+        let mut listed = FileSet::default();
+        for found in files.iter().filter_map(|file| self.disk.at(&file.path).or_else(|| self.disk.file(&file.path))) {
+            listed.insert(found.id);
+        }
 
         for found in self.disk.below(directory) {
-            let path = found.file.path;
+            let path = &*found.file.path;
             if !matches!(found.file.content, FileContent::Digests(_)) {
                 continue;
             }
             let Some(relative_path) = path_relative_to(path, directory) else { continue };
 
-            if listed.binary_search(&path).is_ok() || self.may_be_unlisted(path, relative_path) {
+            if listed.contains(found.id) || self.may_be_unlisted(path, relative_path) {
                 continue;
             }
             let message = format!("{}not listed in {}", found.subject(), escaped_short(&self.source.path));
@@ -454,7 +469,8 @@ fn is_table_data_name(name: &[u8]) -> bool {
 #[derive(Default)]
 pub(crate) struct Faults {
     kept: Vec<ComparedFault>,
-    counts: BTreeMap<(&'static str, Option<Severity>), usize>,
+    /// The positions in `kept` for each code and severity.
+    positions: BTreeMap<(&'static str, Option<Severity>), Vec<usize>>,
 }
 
 impl Faults {
@@ -480,6 +496,14 @@ impl Faults {
         self.push(ComparedFault { member, ..ComparedFault::new(code, message) });
     }
 
+    /// Adds a warning, and the note that users raise to an error if every listed file must be compared.
+    pub(super) fn add_skipped(&mut self, list: Option<(Vec<u8>, Option<u64>)>, skipped: &SkippedCheck) {
+        let mut note = ComparedFault::new(&code::CHECKSUM_NOT_COMPARED, skipped.message());
+        (note.member, note.fault.severity) = (list.clone(), Some(Severity::Info));
+        self.push(note);
+        self.add(skipped.code, list, skipped.message());
+    }
+
     /// Adds a note that says why files of the list at `path` and `offset` were not compared.
     pub(super) fn add_not_compared(&mut self, path: &[u8], offset: u64, message: String) {
         self.push(Self::fault_at(&code::CHECKSUM_NOT_COMPARED, Severity::Info, path, offset, message));
@@ -503,10 +527,12 @@ impl Faults {
     }
 
     fn push(&mut self, fault: ComparedFault) {
-        let count = self.counts.entry((fault.fault.code.id, fault.fault.severity)).or_default();
-        if *count < MAX_FAULTS {
-            *count = count.saturating_add(1);
+        let alike = self.positions.entry((fault.fault.code.id, fault.fault.severity)).or_default();
+        if alike.len() < MAX_FAULTS {
+            alike.push(self.kept.len());
             self.kept.push(fault);
+        } else if let Some(last) = alike.last().and_then(|last| self.kept.get_mut(*last)) {
+            last.further = last.further.saturating_add(fault.further).saturating_add(1);
         }
     }
 }

@@ -10,8 +10,10 @@ use std::borrow::Cow;
 use std::cell::{OnceCell, RefCell};
 use std::collections::{HashMap, HashSet};
 
-use veritar_core::{base_name, composed, escaped_short, normalized, parent_path};
+use bytes::Bytes;
+use veritar_core::{HashIndex, base_name, composed, escaped_short, normalized, parent_path};
 
+use super::index::{FileId, FileIndex, TooManyFiles};
 use super::{ArchiveFiles, File, FileContent};
 use crate::evidence::{Evidence, MemberEvidence};
 use crate::postgres::WalSegment;
@@ -22,23 +24,24 @@ const MAX_LINKS: usize = 40;
 
 /// The files after a restore, for lookups by path.
 pub(crate) struct Disk<'a> {
-    /// The final file at each path, sorted by path.
-    files: Vec<RestoredFile<'a>>,
+    index: FileIndex<'a>,
+    /// The inner archive that each table of the index comes from. The first table has none.
+    inner_archives: Vec<Option<&'a MemberEvidence>>,
     /// The files with non-ASCII paths, keyed by the composed Unicode form of the path. A list may encode accents
     /// differently from the archive. The map is built on first use.
-    accented: OnceCell<HashMap<Cow<'a, [u8]>, RestoredFile<'a>>>,
+    accented: OnceCell<HashIndex<FileId>>,
     /// A cache of the last directory link that was resolved. Successive lookups usually go through the same link.
-    last_link: RefCell<Option<FollowedLink<'a>>>,
+    last_link: RefCell<Option<FollowedLink>>,
     /// The paths of the members that provide evidence, such as checksum lists, inner archives and WAL.
     sources: HashSet<Cow<'a, [u8]>>,
     /// The WAL segments of PostgreSQL, each with its path.
-    wal: Vec<(&'a [u8], &'a WalSegment)>,
+    wal: Vec<(Vec<u8>, &'a WalSegment)>,
 }
 
 /// A file of the archive or of one of its inner archives.
-#[derive(Clone, Copy)]
 pub(crate) struct RestoredFile<'a> {
-    pub(crate) file: File<'a>,
+    pub(crate) file: File,
+    pub(super) id: FileId,
     /// The inner archive that contains the file, if any.
     inner_archive: Option<&'a MemberEvidence>,
     origin: Origin,
@@ -47,70 +50,128 @@ pub(crate) struct RestoredFile<'a> {
 /// Identifies the member that a file's content comes from. For a hard link, that is the link's target.
 #[derive(Clone, Copy, PartialEq, Eq, Hash)]
 struct Origin {
-    /// The index of the inner archive among the sources, or `None` for the outer archive.
-    inner_archive: Option<usize>,
+    /// The table of its archive in the index.
+    table: usize,
     /// The offset of the member in that archive.
     offset: u64,
 }
 
 /// A symbolic link to a directory, and the path of that directory in the archive if it was found.
-struct FollowedLink<'a> {
-    path: &'a [u8],
+struct FollowedLink {
+    path: Bytes,
     directory: Option<Vec<u8>>,
 }
 
 impl<'a> Disk<'a> {
-    pub(crate) fn new(archive: &'a ArchiveFiles, sources: &'a [MemberEvidence]) -> Self {
-        let mut extracted = Vec::new();
-        for file in archive.members().iter() {
-            let origin = Origin { inner_archive: None, offset: file.offset };
-            extracted.push(RestoredFile { file, inner_archive: None, origin });
-        }
-        // A file is added when its digests are ready, which can be after later members.
-        extracted.sort_by_key(|found| archive.extraction_order(found.file.offset));
-
-        let segments = extract_sources(sources, &mut extracted);
-        let order = positions_by_path(&extracted);
-        resolve_hard_links(&mut extracted, &order);
-        let files = last_file_of_each_path(&extracted, &order);
-
-        let mut wal = Vec::new();
-        for found in &files {
-            // PostgreSQL finds a segment by its name, so a hard link with another name does not count.
-            if let Some(&segment) = segments.get(&found.origin)
-                && escaped_short(base_name(found.file.path)) == segment.name
-            {
-                wal.push((found.file.path, segment));
-            }
-        }
-
-        Self {
-            files,
+    pub(super) fn new(archive: &'a ArchiveFiles, sources: &'a [MemberEvidence]) -> Result<Self, TooManyFiles> {
+        let mut disk = Self {
+            index: FileIndex::new(archive)?,
+            inner_archives: vec![None],
             accented: OnceCell::new(),
             last_link: RefCell::default(),
             sources: sources.iter().map(|source| normalized(&source.path)).collect(),
-            wal,
+            wal: Vec::new(),
+        };
+        let segments = disk.extract_sources(sources)?;
+        if segments.is_empty() {
+            return Ok(disk);
         }
+
+        let mut wal = Vec::new();
+        for found in disk.below(b"") {
+            // PostgreSQL finds a segment by its name, so a hard link with another name does not count.
+            if let Some(&segment) = segments.get(&found.origin)
+                && escaped_short(base_name(&found.file.path)) == segment.name
+            {
+                wal.push((found.file.path.to_vec(), segment));
+            }
+        }
+        wal.sort_by(|(one, _), (other, _)| one.cmp(other));
+        Ok(Self { wal, ..disk })
     }
 
-    /// The number of files.
+    /// Adds the files of inner archives, and returns all WAL segments by their origin. A source is ignored if a later
+    /// member has replaced it.
+    fn extract_sources(
+        &mut self,
+        sources: &'a [MemberEvidence],
+    ) -> Result<HashMap<Origin, &'a WalSegment>, TooManyFiles> {
+        let (mut tables, mut segments) = (Vec::new(), HashMap::new());
+        for source in sources {
+            let last = self.index.find(&normalized(&source.path)).and_then(|id| self.index.read(id));
+            if last.is_some_and(|(last, _)| last.offset != source.offset) {
+                continue;
+            }
+
+            let mut own_table = None;
+            for evidence in &source.result.evidence {
+                if let Evidence::Files(files) = evidence {
+                    own_table = Some(self.inner_archives.len());
+                    self.inner_archives.push(Some(source));
+                    tables.push(files);
+                }
+            }
+            for evidence in &source.result.evidence {
+                let Evidence::WalSegment(segment) = evidence else { continue };
+                // A segment is either a member of the source, or the source itself.
+                let origin = match own_table {
+                    Some(table) => Origin { table, offset: segment.offset },
+                    None => Origin { table: 0, offset: source.offset },
+                };
+                segments.insert(origin, &**segment);
+            }
+        }
+        if !tables.is_empty() {
+            self.index.extend(tables)?;
+        }
+        Ok(segments)
+    }
+
+    /// Reads a file. A hard link gets the content that its target had when the link was extracted.
+    fn restored(&self, id: FileId) -> Option<RestoredFile<'a>> {
+        let (mut file, table) = self.index.read(id)?;
+        let mut origin = Origin { table, offset: file.offset };
+        if let Some((target, table)) = self.index.link_target(id).and_then(|target| self.index.read(target)) {
+            origin = Origin { table, offset: target.offset };
+            (file.content, file.size) = (target.content, target.size);
+        }
+        if matches!(file.content, FileContent::HardLink(_)) {
+            file.content = FileContent::Nothing { mode: 0 };
+        }
+        Some(RestoredFile { file, id, inner_archive: *self.inner_archives.get(table)?, origin })
+    }
+
+    /// The number of files, including replaced ones.
     pub(crate) fn len(&self) -> usize {
-        self.files.len()
+        self.index.len()
+    }
+
+    pub(super) fn has_hard_links(&self) -> bool {
+        self.index.has_hard_links()
+    }
+
+    /// Whether a lookup has failed because a temporary file could not be read.
+    pub(super) fn has_read_error(&self) -> bool {
+        self.index.has_read_error()
     }
 
     /// Returns the file, directory or link at `path`, without following symbolic links.
     pub(crate) fn at(&self, path: &[u8]) -> Option<RestoredFile<'a>> {
-        match self.files.binary_search_by(|found| found.file.path.cmp(path)) {
-            Ok(index) => self.files.get(index).copied(),
-            Err(_) if path.is_ascii() => None,
-            Err(_) => {
-                let accented = self.accented.get_or_init(|| {
-                    let files = self.files.iter().filter(|found| !found.file.path.is_ascii());
-                    files.map(|found| (composed(found.file.path), *found)).collect()
-                });
-                accented.get(&composed(path)).copied()
-            }
+        self.restored(self.index.find(path).or_else(|| self.find_accented(path))?)
+    }
+
+    fn find_accented(&self, path: &[u8]) -> Option<FileId> {
+        if path.is_ascii() {
+            return None;
         }
+        let accented = self.accented.get_or_init(|| {
+            let mut accented = HashIndex::default();
+            for found in self.below(b"").filter(|found| !found.file.path.is_ascii()) {
+                accented.insert(accented.hash(composed(&found.file.path)), found.id);
+            }
+            accented
+        });
+        accented.get(accented.hash(composed(path)))
     }
 
     /// Returns the regular file at `path`, following symbolic links.
@@ -119,7 +180,7 @@ impl<'a> Disk<'a> {
         for _ in 0..MAX_LINKS {
             match found.file.content {
                 FileContent::Digests(_) => return Some(found),
-                FileContent::Symlink(target) => found = self.at(target)?,
+                FileContent::Symlink(target) => found = self.at(&target)?,
                 FileContent::HardLink(_) | FileContent::Nothing { .. } => return None,
             }
         }
@@ -133,17 +194,17 @@ impl<'a> Disk<'a> {
             if let Some(parent) = self.at(parent)
                 && let FileContent::Symlink(target) = parent.file.content
             {
-                return self.in_linked_directory(parent.file.path, target, rest);
+                return self.in_linked_directory(parent.file.path, &target, rest);
             }
         }
         None
     }
 
     /// Looks up `rest`, which begins with a slash, in the directory `target` that the symbolic link `link` points to.
-    fn in_linked_directory(&self, link: &'a [u8], target: &[u8], rest: &[u8]) -> Option<RestoredFile<'a>> {
+    fn in_linked_directory(&self, link: Bytes, target: &[u8], rest: &[u8]) -> Option<RestoredFile<'a>> {
         let mut last = self.last_link.borrow_mut();
         if last.as_ref().is_none_or(|known| known.path != link) {
-            *last = Some(FollowedLink { path: link, directory: self.packed_directory(link, target) });
+            *last = Some(FollowedLink { directory: self.packed_directory(&link, target), path: link });
         }
         let directory = last.as_ref()?.directory.as_deref()?;
         self.at(&[directory, rest].concat())
@@ -158,7 +219,7 @@ impl<'a> Disk<'a> {
         for suffix in path_suffixes(target).take(MAX_LINKS) {
             for parent in ancestors(parent_path(link)).take(MAX_LINKS) {
                 let candidate = joined(parent, suffix);
-                if !self.below(&candidate).is_empty() {
+                if self.has_files_in(&candidate) {
                     return Some(candidate);
                 }
             }
@@ -167,20 +228,27 @@ impl<'a> Disk<'a> {
     }
 
     /// Returns everything in `directory` and its subdirectories.
-    pub(crate) fn below(&self, directory: &[u8]) -> &[RestoredFile<'a>] {
-        if directory.is_empty() {
-            return &self.files;
-        }
-        let directory = [directory, b"/"].concat();
-        let start = self.files.partition_point(|found| found.file.path < directory.as_slice());
-        let rest = self.files.get(start..).unwrap_or_default();
-        rest.get(..rest.partition_point(|found| found.file.path.starts_with(&directory))).unwrap_or_default()
+    pub(crate) fn below(&self, directory: &[u8]) -> impl Iterator<Item = RestoredFile<'a>> + use<'_, 'a> {
+        let files = self.index.tree(directory).flat_map(|directory| self.index.files_in(directory));
+        files.filter_map(|id| self.restored(id))
+    }
+
+    /// Returns an upper bound for the number of files that [`Self::below`] returns.
+    pub(super) fn count_below(&self, directory: &[u8]) -> usize {
+        self.index.tree(directory).map(|directory| self.index.rows_in(directory).len()).sum()
+    }
+
+    /// Whether there is anything in `directory`.
+    pub(crate) fn has_files_in(&self, directory: &[u8]) -> bool {
+        self.index.tree(directory).next().is_some()
     }
 
     /// Returns the first path, in sorted order, that begins with `start`.
-    pub(crate) fn first_with_prefix(&self, start: &[u8]) -> Option<&'a [u8]> {
-        let first = self.files.partition_point(|found| found.file.path < start);
-        self.files.get(first).map(|found| found.file.path).filter(|path| path.starts_with(start))
+    pub(crate) fn first_with_prefix(&self, start: &[u8]) -> Option<Vec<u8>> {
+        let directory = self.index.directories_from(start.to_vec()).next().map(<[u8]>::to_vec);
+        let siblings = self.index.files_in(parent_path(start)).into_iter().filter_map(|id| self.index.read(id));
+        let files = siblings.filter(|(file, _)| file.path.starts_with(start)).map(|(file, _)| file.path.to_vec());
+        files.chain(directory).min()
     }
 
     /// Whether any path begins with `start`.
@@ -236,7 +304,7 @@ impl RestoredFile<'_> {
     /// Returns the prefix for a message about this file. A file in an inner archive must be named in the message,
     /// because the location only names the inner archive.
     pub(crate) fn subject(&self) -> String {
-        if self.inner_archive.is_some() { format!("{}: ", escaped_short(self.file.path)) } else { String::new() }
+        if self.inner_archive.is_some() { format!("{}: ", escaped_short(&self.file.path)) } else { String::new() }
     }
 }
 
@@ -261,97 +329,4 @@ pub(crate) fn path_suffixes(path: &[u8]) -> impl Iterator<Item = &[u8]> {
 /// Yields `a/b`, `a` and the empty path for the directory `a/b`.
 pub(super) fn ancestors(directory: &[u8]) -> impl Iterator<Item = &[u8]> {
     std::iter::successors(Some(directory), |path| if path.is_empty() { None } else { Some(parent_path(path)) })
-}
-
-/// Appends the files of inner archives to `extracted`, and returns all WAL segments by their origin. A source is
-/// ignored if a later member has replaced it.
-fn extract_sources<'a>(
-    sources: &'a [MemberEvidence],
-    extracted: &mut Vec<RestoredFile<'a>>,
-) -> HashMap<Origin, &'a WalSegment> {
-    let order = positions_by_path(extracted);
-    let is_replaced = |source: &MemberEvidence| {
-        let last = last_before(extracted, &order, &normalized(&source.path), usize::MAX);
-        last.is_some_and(|last| last.file.offset != source.offset)
-    };
-    let remaining: Vec<_> = sources.iter().enumerate().filter(|(_, source)| !is_replaced(source)).collect();
-
-    let mut segments = HashMap::new();
-    for (index, source) in remaining {
-        let mut is_inner_archive = false;
-        for evidence in &source.result.evidence {
-            let Evidence::Files(files) = evidence else { continue };
-            for file in files.iter() {
-                let origin = Origin { inner_archive: Some(index), offset: file.offset };
-                extracted.push(RestoredFile { file, inner_archive: Some(source), origin });
-                is_inner_archive = true;
-            }
-        }
-
-        for evidence in &source.result.evidence {
-            let Evidence::WalSegment(segment) = evidence else { continue };
-            // If the source is an inner archive, the segment is one of its members and has an offset in it. Otherwise,
-            // the source itself is the segment, and has an offset in the outer archive.
-            let origin = if is_inner_archive {
-                Origin { inner_archive: Some(index), offset: segment.offset }
-            } else {
-                Origin { inner_archive: None, offset: source.offset }
-            };
-            segments.insert(origin, &**segment);
-        }
-    }
-    segments
-}
-
-/// Returns the file that is extracted last to each path. `order` comes from [`positions_by_path`].
-fn last_file_of_each_path<'a>(extracted: &[RestoredFile<'a>], order: &[usize]) -> Vec<RestoredFile<'a>> {
-    let mut files: Vec<RestoredFile<'a>> = Vec::new();
-    for found in order.iter().filter_map(|position| extracted.get(*position)) {
-        match files.last_mut() {
-            Some(previous) if previous.file.path == found.file.path => *previous = *found,
-            _ => files.push(*found),
-        }
-    }
-    files
-}
-
-/// Returns the indexes into `extracted`, sorted by path. Files with the same path keep their order of extraction.
-fn positions_by_path(extracted: &[RestoredFile<'_>]) -> Vec<usize> {
-    let mut order: Vec<usize> = (0..extracted.len()).collect();
-    order.sort_by_key(|position| extracted.get(*position).map(|found| found.file.path));
-    order
-}
-
-/// Returns the file that was at `path` just before the file with the index `position` was extracted.
-fn last_before<'a>(
-    extracted: &[RestoredFile<'a>],
-    order: &[usize],
-    path: &[u8],
-    position: usize,
-) -> Option<RestoredFile<'a>> {
-    // `order` is sorted by path and then by position, so the wanted file comes directly before `(path, position)`.
-    let key = |position: usize| extracted.get(position).map(|found| (found.file.path, position));
-    let end = order.partition_point(|other| key(*other) < Some((path, position)));
-    let last_position = *order.get(end.checked_sub(1)?)?;
-    let last = extracted.get(last_position)?;
-    (last.file.path == path).then_some(*last)
-}
-
-/// Gives each hard link the content that its target had when the link was extracted.
-fn resolve_hard_links(extracted: &mut [RestoredFile<'_>], order: &[usize]) {
-    for position in 0..extracted.len() {
-        let Some(FileContent::HardLink(target)) = extracted.get(position).map(|found| found.file.content) else {
-            continue;
-        };
-        let target = last_before(extracted, order, target, position);
-        let Some(link) = extracted.get_mut(position) else { continue };
-        if let Some(target) = target {
-            link.file.content = target.file.content;
-            link.file.size = target.file.size;
-            link.origin = target.origin;
-        } else {
-            link.file.content = FileContent::Nothing { mode: 0 };
-            link.file.size = None;
-        }
-    }
 }

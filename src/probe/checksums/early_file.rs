@@ -3,41 +3,42 @@
 //! [`member_probe`](super::member_probe) gives the same result. Most files of most archives are such files, though, and
 //! running a probe for each would take longer than all other work for a small file.
 
+use veritar_core::{Entry, normalized};
+
+use super::table::FileHeader;
 use crate::crc32c;
 
 /// A file whose CRC-32C is being computed.
 #[derive(Debug, Default)]
 pub struct EarlyFile {
-    /// The place of the file in the table. An incomplete file has none.
-    pub row: Option<FileRow>,
+    pub(super) path: Vec<u8>,
+    pub(super) header: FileHeader,
     pub(super) crc32c: u32,
 }
 
-/// The position of a file in [`ArchiveFiles`](super::ArchiveFiles).
-#[derive(Debug, Clone, Copy)]
-pub struct FileRow(pub(super) usize);
-
 impl EarlyFile {
-    /// Begins a file that is already in the table.
-    pub fn at(row: FileRow) -> Self {
-        Self { row: Some(row), crc32c: 0 }
+    /// Begins the file `entry`, and reuses the memory of this one.
+    #[must_use]
+    pub fn followed_by(self, entry: &Entry<'_>) -> Self {
+        let mut path = self.path;
+        path.clear();
+        path.extend_from_slice(&normalized(entry.path));
+        Self { path, header: FileHeader::of(entry), crc32c: 0 }
+    }
+
+    /// Returns the offset of its member.
+    pub fn offset(&self) -> u64 {
+        self.header.offset
+    }
+
+    /// Whether `entry` has the same offset, path and size.
+    pub fn is(&self, entry: &Entry<'_>) -> bool {
+        let FileHeader { offset, size, .. } = FileHeader::of(entry);
+        (offset, size) == (self.header.offset, self.header.size) && *normalized(entry.path) == self.path
     }
 
     /// Takes the next piece of the content.
     pub fn update(&mut self, bytes: &[u8]) {
         self.crc32c = crc32c::append(self.crc32c, bytes);
     }
-}
-
-/// A recorded file that has no digests yet.
-#[derive(Debug, Clone, Copy)]
-pub struct UnhashedFile<'t> {
-    /// The place of the file in the table.
-    pub row: FileRow,
-    /// The offset of its member.
-    pub offset: u64,
-    /// Its normalised path.
-    pub path: &'t [u8],
-    /// Its size, if the header states it.
-    pub size: Option<u64>,
 }

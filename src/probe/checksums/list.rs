@@ -13,7 +13,7 @@ use veritar_io::ChecksumAlgorithms;
 
 use super::backup_manifest::{ManifestItem, ManifestReader};
 use super::mtree::{InvalidLine, Mtree};
-use super::{File, FileContent, FileTable, WalRange, resolve};
+use super::{File, FileTable, WalRange, resolve};
 use crate::evidence::Evidence;
 use crate::kind::{Probe, ProbeInput, ProbeKind};
 use crate::result::{ContentFault, ProbeResult};
@@ -294,7 +294,7 @@ impl ChecksumList {
 
     /// For a `backup_manifest`, returns the archives that must contain the listed files.
     pub fn parts(&self) -> BTreeSet<BackupPart> {
-        let part = |file: File<'_>| match file.path.strip_prefix(b"pg_tblspc/") {
+        let part = |file: File| match file.path.strip_prefix(b"pg_tblspc/") {
             None => BackupPart::Base { has_wal: true },
             Some(path) => {
                 let number = path.split(|byte| *byte == b'/').next().unwrap_or_default();
@@ -309,11 +309,11 @@ impl ChecksumList {
     pub fn reduce_to(&mut self, part: &BackupPart) {
         self.files = match part {
             BackupPart::Base { .. } => {
-                self.select_files(|path| if path.starts_with(b"pg_tblspc/") { None } else { Some(path) })
+                self.files.renamed(|path| (!path.starts_with(b"pg_tblspc/")).then(|| path.to_vec()))
             }
             BackupPart::Tablespace(oid) => {
                 let prefix = format!("pg_tblspc/{oid}/");
-                self.select_files(|path| path.strip_prefix(prefix.as_bytes()))
+                self.files.renamed(|path| path.strip_prefix(prefix.as_bytes()).map(<[u8]>::to_vec))
             }
             BackupPart::Wal => FileTable::default(),
         };
@@ -325,20 +325,11 @@ impl ChecksumList {
         }
     }
 
-    /// Copies the files for which `new_path` returns a path, and stores them under that path.
-    fn select_files(&self, new_path: impl Fn(&[u8]) -> Option<&[u8]>) -> FileTable {
-        let mut files = FileTable::default();
-        for file in self.files.iter() {
-            if let Some(path) = new_path(file.path)
-                && let FileContent::Digests(digests) = file.content
-            {
-                files.add(path, file.size, 0, digests.iter());
-            }
-        }
-        files
+    pub(super) fn has_read_error(&self) -> bool {
+        self.files.has_read_error() || self.absolute.has_read_error()
     }
 
-    /// The memory that the list uses, in bytes.
+    /// See [`FileTable::held_bytes`].
     pub fn held_bytes(&self) -> usize {
         self.files.held_bytes().saturating_add(self.absolute.held_bytes())
     }

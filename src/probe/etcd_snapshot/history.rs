@@ -4,7 +4,7 @@
 //! removes old changes, so gaps in the revisions before it prove nothing. However, it keeps the latest version of every
 //! live key. So if a change after the compaction writes version 5 of a key, version 4 must still exist.
 
-use veritar_core::{code, to_u64};
+use veritar_core::{SkippedCheck, code, to_u64};
 
 use super::change::{KeyChange, Revision};
 use super::kubernetes::Namespaces;
@@ -85,7 +85,9 @@ impl History {
 
 /// Reports missing versions of keys and missing Kubernetes namespaces. See [`History::read`] for `compacted`.
 pub(super) fn check_versions(database: &Database<'_, Revisions>, compacted: u64, result: &mut ProbeResult) {
-    let Some(history) = History::read(database, compacted) else { return };
+    let Some(history) = History::read(database, compacted) else {
+        return result.add_skipped(&SkippedCheck::new("the search for missing keys", "etcd has too many revisions"));
+    };
     if let Some(revision) = history.without_previous {
         let message = format!(
             "changes are missing: revision {} changes or deletes a key whose previous version is not in the snapshot",

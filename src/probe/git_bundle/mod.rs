@@ -18,7 +18,7 @@ mod objects;
 mod pack;
 
 use veritar_core::code::{self, Severity};
-use veritar_core::hex;
+use veritar_core::{SkippedCheck, hex};
 
 use crate::evidence::{Definition, Evidence, Reference};
 use crate::kind::{Probe, ProbeKind};
@@ -141,6 +141,10 @@ fn missing_objects_fault(header: &BundleHeader, outcome: SearchOutcome) -> Optio
 
     match outcome {
         SearchOutcome::Complete => None,
+        SearchOutcome::Stopped(reason) => {
+            let skipped = SkippedCheck::new("the search for missing objects in the Git bundle", reason);
+            Some(ContentFault { code: skipped.code, severity: None, message: skipped.message(), offset: None })
+        }
         SearchOutcome::MissingParents => {
             Some(fault("the parents of some commits, because it was written from a shallow clone"))
         }

@@ -30,8 +30,10 @@ const MAX_HEADER_BYTES: usize = 48;
 
 /// The result of a search.
 pub(super) enum SearchOutcome {
-    /// All objects were found, or a limit ended the search.
+    /// No object is known to be missing.
     Complete,
+    /// A limit has ended the search, for this reason.
+    Stopped(&'static str),
     /// `count` referenced objects are missing. `name` is the one that comes first in the header.
     Missing {
         count: usize,
@@ -73,6 +75,8 @@ pub(super) struct ObjectSearch {
     has_unknown_commits: bool,
     /// Whether the search has passed a file or directory without computing its name.
     has_unknown_files: bool,
+    /// The reason why a limit has ended the search, or a part of it.
+    stop_reason: Option<&'static str>,
     is_malformed: bool,
 }
 
@@ -179,6 +183,7 @@ impl ObjectSearch {
             files: Bases::default(),
             has_unknown_commits: false,
             has_unknown_files: false,
+            stop_reason: None,
             is_malformed: false,
         }
     }
@@ -235,6 +240,7 @@ impl ObjectSearch {
         self.object_bytes = self.object_bytes.saturating_add(header.size);
         if self.object_bytes > self.offset.saturating_mul(MAX_RATIO).saturating_add(RATIO_AFTER_BYTES) {
             // Give up. The objects that stay unread may be commits, so nothing will be reported as missing.
+            self.stop_reason = Some("its objects are compressed more than a hundredfold");
             self.has_unknown_commits = true;
             self.remaining = 0;
         }
@@ -309,7 +315,10 @@ impl ObjectSearch {
     /// Computes the name of an object that has been decompressed completely. Returns `None` if the object is invalid.
     fn close(&mut self, object: OpenObject) -> Option<()> {
         self.remaining = self.remaining.saturating_sub(1);
-        if self.has_unknown_commits || self.history.as_ref().is_some_and(|history| history.found.len() >= MAX_COMMITS) {
+        if self.history.take_if(|history| history.found.len() >= MAX_COMMITS).is_some() {
+            self.stop_reason = Some("it has over two million commits");
+        }
+        if self.has_unknown_commits {
             self.history = None;
         }
         if object.read != object.size {
@@ -362,9 +371,10 @@ impl ObjectSearch {
         if self.is_malformed || !self.is_finished() {
             return Err(pack_offset.saturating_add(self.start));
         }
+        let nothing_missing = self.stop_reason.map_or(SearchOutcome::Complete, SearchOutcome::Stopped);
         if self.has_unknown_commits {
             // Any object that seems to be missing could be one of those commits.
-            return Ok(SearchOutcome::Complete);
+            return Ok(nothing_missing);
         }
 
         let count = self.wanted.len();
@@ -375,7 +385,7 @@ impl ObjectSearch {
         Ok(match self.wanted.into_iter().min_by_key(|(_, tip)| tip.offset) {
             Some((name, tip)) => SearchOutcome::Missing { count, name, offset: tip.offset, is_certain },
             None if lacks_parents => SearchOutcome::MissingParents,
-            None => SearchOutcome::Complete,
+            None => nothing_missing,
         })
     }
 }

@@ -163,9 +163,8 @@ impl<'a> DataDirectories<'a> {
             }
             let spaces = self.check_tablespaces(disk, archive, path, data, faults);
 
-            // Comparing the system tables with the files would raise false alarms if members were skipped. The same
-            // goes for a standby, whose files only match each other after it has replayed the WAL.
-            if archive.skipped() > 0 || control.is_standby {
+            // The system tables of a standby only match its files after it has replayed the WAL.
+            if control.is_standby {
                 continue;
             }
             let catalogs =
@@ -227,6 +226,7 @@ impl<'a> DataDirectories<'a> {
 
         let pg_tblspc = inside(path, "pg_tblspc");
         for (number, target) in tablespace_targets(disk, &pg_tblspc, map).into_iter().take(MAX_TABLESPACES) {
+            let target = target.as_slice();
             if let Some(tables) = find_tablespace(disk, path, number, target) {
                 // The link is *dereferenced* if it was packed as the directory that it points to. With a map, a
                 // directory at `pg_tblspc/NUMBER` is normal: an inner archive with the tablespace is extracted there.
@@ -286,9 +286,9 @@ impl<'a> DataDirectories<'a> {
         if self.directories.values().all(|data| data.control.is_none()) {
             return;
         }
-        let file_maps = disk.below(b"").iter().filter(|found| found.file.path.ends_with(b"global/pg_filenode.map"));
+        let file_maps = disk.below(b"").filter(|found| found.file.path.ends_with(b"global/pg_filenode.map"));
         for file_map in file_maps {
-            let directory = parent_path(parent_path(file_map.file.path));
+            let directory = parent_path(parent_path(&file_map.file.path));
             let control = inside(directory, "global/pg_control");
             let is_probed = self.directories.get(directory).is_some_and(|data| data.control.is_some());
             if !is_probed && disk.at(&control).is_none() {
@@ -413,7 +413,7 @@ fn check_transactions(disk: &Disk<'_>, directory: &[u8], source: &MemberEvidence
     let is_truncated = |bytes: u64| bytes == 0 || !bytes.is_multiple_of(PAGE_BYTES);
     for file in files.filter(|found| found.file.size.is_some_and(is_truncated)) {
         let message =
-            format!("the server cannot start because {} is empty or truncated", escaped_short(file.file.path));
+            format!("the server cannot start because {} is empty or truncated", escaped_short(&file.file.path));
         faults.add_for(source, &code::POSTGRES_FOLDER, message);
     }
 }
@@ -451,19 +451,19 @@ fn check_hba_file(disk: &Disk<'_>, directory: &[u8], source: &MemberEvidence, fa
 }
 
 /// Returns the number and target path of each tablespace, first from the map and then from `pg_tblspc`.
-fn tablespace_targets<'a>(disk: &Disk<'a>, pg_tblspc: &[u8], map: &'a [(u32, String)]) -> Vec<(u32, &'a [u8])> {
+fn tablespace_targets(disk: &Disk<'_>, pg_tblspc: &[u8], map: &[(u32, String)]) -> Vec<(u32, Vec<u8>)> {
     let mut targets = Vec::new();
     for (number, target) in map {
-        targets.push((*number, target.trim_start_matches('/').as_bytes()));
+        targets.push((*number, target.trim_start_matches('/').as_bytes().to_vec()));
     }
 
     for found in disk.below(pg_tblspc) {
-        let Some(name) = first_component_below(found.file.path, pg_tblspc) else { continue };
+        let Some(name) = first_component_below(&found.file.path, pg_tblspc) else { continue };
         let Some(number) = std::str::from_utf8(name).ok().and_then(|name| name.parse().ok()) else { continue };
         let target = match found.file.content {
-            FileContent::Symlink(target) if parent_path(found.file.path) == pg_tblspc => target,
+            FileContent::Symlink(target) if parent_path(&found.file.path) == pg_tblspc => target.to_vec(),
             // There is no target if the tablespace itself is stored here, or if the link leads out of the archive.
-            _ => &[],
+            _ => Vec::new(),
         };
         targets.push((number, target));
     }
@@ -487,7 +487,7 @@ fn find_tablespace(disk: &Disk<'_>, data_directory: &[u8], number: u32, target: 
 
     candidates.iter().find_map(|candidate| {
         let first_file = disk.first_with_prefix(&inside(candidate, "PG_"))?;
-        let version = first_component_below(first_file, candidate)?;
+        let version = first_component_below(&first_file, candidate)?;
         Some(joined(candidate, version))
     })
 }

@@ -75,7 +75,7 @@ impl<'a> CatalogCheck<'_, 'a> {
     fn directory_of(&self, database: u32) -> Option<Vec<u8>> {
         let directories = std::iter::once(inside(self.directory, "base")).chain(self.spaces.values().cloned());
         let mut directories = directories.map(|directory| inside(&directory, &database.to_string()));
-        directories.find(|directory| self.disk.has_prefix(&inside(directory, "")))
+        directories.find(|directory| self.disk.has_files_in(directory))
     }
 
     /// Checks a backup that was taken from a running server and has no manifest. A missing database is only reported as

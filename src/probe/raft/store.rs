@@ -10,7 +10,7 @@
 use std::collections::BTreeMap;
 
 use sha2::{Digest as _, Sha256};
-use veritar_core::{Limits, to_u64};
+use veritar_core::Limits;
 use zeroize::Zeroizing;
 
 use super::encryption::MaybeEncrypted;
@@ -155,15 +155,18 @@ impl SwarmStore {
     ///
     /// # Errors
     /// Fails if the snapshot is damaged or encrypted with another key.
-    pub fn add_snapshot(&mut self, file: &[u8]) -> Result<(), String> {
+    pub fn add_snapshot(&mut self, file: Vec<u8>) -> Result<(), String> {
         let damaged = |Malformed| "the snapshot is damaged".to_owned();
         // The file is etcd's `snappb.Snapshot`. Its `content` is a `raftpb.Snapshot`. The `record` in that message is
         // SwarmKit's encrypted snapshot.
-        let content = bytes_field(file, 2).map_err(damaged)?;
+        let content = bytes_field(&file, 2).map_err(damaged)?;
         let record = bytes_field(content, 1).map_err(damaged)?;
         let metadata = bytes_field(content, 2).map_err(damaged)?;
         self.snapshot_index = number_field(metadata, 2).map_err(damaged)?;
         self.last_index = self.snapshot_index;
+        // A snapshot can have 128 MB, so at most two copies of it exist at a time.
+        let record = MaybeEncrypted::parse(record);
+        drop(file);
         let snapshot = self.decrypt(record).ok_or("the snapshot cannot be decrypted")?;
         let store = bytes_field(&snapshot, 3).map_err(damaged)?;
         self.network = bytes_field(store, 5).and_then(SwarmNetwork::parse).unwrap_or_default();
@@ -179,16 +182,22 @@ impl SwarmStore {
         Ok(())
     }
 
-    /// Adds the next WAL file.
+    /// Adds the next WAL file, which has `size` bytes and arrives in `pieces`.
     ///
     /// # Errors
     /// Fails if the file is damaged or encrypted with another key.
-    pub fn add_log(&mut self, file: &[u8], limits: &Limits) -> Result<(), String> {
+    pub fn add_log(
+        &mut self,
+        size: u64,
+        pieces: impl IntoIterator<Item = Vec<u8>>,
+        limits: &Limits,
+    ) -> Result<(), String> {
         let settings = ProbeSettings::new();
-        let size = to_u64(file.len());
         let input = ProbeInput { path: b"", size, settings: &settings, limits, restore_time: None };
         let mut frames = FrameReader::new(&input);
-        frames.feed(file, self);
+        for piece in pieces {
+            frames.feed(&piece, self);
+        }
         match (frames.finish(), frames.faults.first()) {
             (FileEnd::Damaged, Some(fault)) => Err(fault.message.clone()),
             (FileEnd::Damaged, None) => Err("the log is damaged".to_owned()),
@@ -219,8 +228,8 @@ impl SwarmStore {
         Ok(self.objects)
     }
 
-    fn decrypt(&self, record: &[u8]) -> Option<Zeroizing<Vec<u8>>> {
-        let record = MaybeEncrypted::parse(record)?;
+    fn decrypt(&self, record: Option<MaybeEncrypted>) -> Option<Zeroizing<Vec<u8>>> {
+        let record = record?;
         self.keys.iter().find_map(|key| record.decrypt(key))
     }
 
@@ -240,7 +249,8 @@ impl SwarmStore {
         if index <= self.snapshot_index || !has_changes {
             return Ok(());
         }
-        let request = self.decrypt(record).ok_or_else(|| format!("entry {index} cannot be decrypted"))?;
+        let request =
+            self.decrypt(MaybeEncrypted::parse(record)).ok_or_else(|| format!("entry {index} cannot be decrypted"))?;
         let mut changes = Vec::new();
         let mut fields = ProtobufFields(&request);
         while let Some((field, value)) = fields.next().map_err(damaged)? {
@@ -251,7 +261,10 @@ impl SwarmStore {
                 }
             }
         }
-        self.changes.insert(index, changes);
+        if !changes.is_empty() {
+            changes.shrink_to_fit();
+            self.changes.insert(index, changes);
+        }
         Ok(())
     }
 }

@@ -217,6 +217,13 @@ function groupFindings(findings) {
   return [...groups.values()].map((same) => ({ ...same[0], findings: same })).sort((one, other) => rank(one) - rank(other));
 }
 
+/** The number of findings like those of a group that its archives have only counted. */
+function countUnlisted({ code, severity, findings }) {
+  const archives = [...new Set(findings.map((finding) => finding.archive))];
+  const alike = archives.flatMap((archive) => archive?.unlisted_findings ?? []).filter((each) => each.code === code && each.severity === severity);
+  return alike.reduce((sum, each) => sum + each.count, 0);
+}
+
 /** The advice for a group of findings, with the name of the archive if they are all about one. */
 function helpOf({ help, findings }) {
   const named = (finding) => report.archives.find(({ source }) => finding.message.includes(source.split("/").pop()));
@@ -250,6 +257,7 @@ function findingList(findings) {
       state(group.severity), " ", group.code && element("code", { class: "quiet" }, group.code),
       element("ul", {}, group.findings.slice(0, MAX_MESSAGES).map(message)),
       more > 0 && element("p", { class: "quiet" }, `and ${more.toLocaleString("en")} more in the table of all findings`),
+      countUnlisted(group) > 0 && element("p", { class: "quiet" }, `${plural(countUnlisted(group), "further finding")} with this code only counted`),
       element("dl", {},
         group.why && [element("dt", {}, "Why it matters"), element("dd", {}, sentence(group.why))],
         element("dt", {}, "What to do"), element("dd", {}, sentence(helpOf(group)))),
@@ -440,7 +448,7 @@ function advice(allGroups) {
   const step = (group) => element("li", {},
     // The message about a series begins with a file name, which must keep its spelling.
     element("strong", {}, (group.series === undefined ? sentence : prose)(group.findings[0].message)), archiveOf(group.findings[0]),
-    group.findings.length > 1 && ` (and ${group.findings.length - 1} more)`, element("div", {}, sentence(helpOf(group))));
+    group.findings.length > 1 && ` (and ${group.findings.length - 1 + countUnlisted(group)} more)`, element("div", {}, sentence(helpOf(group))));
   // One step is enough for an archive, because another copy of it will not have the same findings.
   const started = new Set();
   const withNewArchives = (group) => {

@@ -13,10 +13,11 @@ use std::time::Duration;
 use jiff::Timestamp;
 use serde::Deserialize;
 use serde::de::IgnoredAny;
+use veritar_core::code::{Code, Severity};
 use veritar_core::hex;
 use veritar_history::document::{
     Accounts, ArchiveRecord, Compared, ContentChecks, Coverage, Finding, Inventory, Report, Rule, SecretMember,
-    Secrets, TextOrBytes, Tool,
+    Secrets, Skipped, TextOrBytes, Tool, UnlistedFindings,
 };
 use veritar_rule::AppliedRuleSet;
 use veritar_verify::{ByteCounts, Comparison, Layer, MemberCounts, Verification};
@@ -92,9 +93,19 @@ fn outcome_record(outcome: &Verification) -> ArchiveRecord {
             .iter()
             .map(|finding| Finding { policy: outcome.contents.policy.of(finding), ..finding.into() })
             .collect(),
+        unlisted_findings: outcome.contents.unlisted.iter().map(unlisted).collect(),
+        skipped: crate::counts::skipped_checks(outcome).map(skipped).collect(),
         coverage: outcome.coverage.iter().map(coverage).collect(),
         ..ArchiveRecord::default()
     }
+}
+
+fn unlisted((code, severity, count): (&Code, Severity, u64)) -> UnlistedFindings {
+    UnlistedFindings { code: code.id.to_owned(), severity, count }
+}
+
+fn skipped(finding: &veritar_core::Finding) -> Skipped {
+    Skipped { code: finding.code.id.to_owned(), message: veritar_core::escaped_message(&finding.summary()) }
 }
 
 fn compared(comparison: &Comparison) -> Compared {

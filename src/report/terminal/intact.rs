@@ -34,8 +34,8 @@ const MIN_NAME_COLUMNS: usize = 20;
 
 pub(super) fn write_pass(out: &mut dyn TextWriter, outcome: &Verification) -> io::Result<()> {
     let mut warnings = warnings(outcome);
-    let result = match warnings.len() {
-        0 => "no problems found".to_owned(),
+    let result = match outcome.count_findings(Severity::Warning) {
+        0 => crate::counts::result_without_problems(outcome),
         _ if let Some(warning) = doubting_warning(outcome) => {
             format!("possibly {} (see --verbose)", warning.kind().as_str())
         }
@@ -99,7 +99,7 @@ pub(crate) fn write_pass_line(out: &mut dyn TextWriter, outcome: &Verification) 
     if relies_on_receipt(outcome) {
         results.push("completeness not checked".to_owned());
     }
-    match warnings(outcome).len() {
+    match outcome.count_findings(Severity::Warning) {
         0 => {}
         count => results.push(counted(count, "warning")),
     }
@@ -112,7 +112,7 @@ pub(crate) fn write_pass_line(out: &mut dyn TextWriter, outcome: &Verification) 
 
 /// Returns the text after the verdict on an intact archive that no rules match.
 pub(crate) fn unknown_result(outcome: &Verification) -> String {
-    match warnings(outcome).len() {
+    match outcome.count_findings(Severity::Warning) {
         0 => "intact, but no rules match it".to_owned(),
         _ if let Some(doubt) = doubt(outcome) => format!("{doubt}, and no rules match it"),
         count => format!("intact ({}), but no rules match it", counted(count, "warning")),

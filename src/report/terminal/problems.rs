@@ -11,7 +11,7 @@
 use std::io;
 
 use veritar_core::code::{self, OnError, Severity};
-use veritar_core::{Finding, counted, escaped, escaped_message, escaped_short, shell_quoted};
+use veritar_core::{Finding, FindingCounts, counted, escaped, escaped_message, escaped_short, shell_quoted, to_u64};
 use veritar_verify::{Verdict, Verification};
 
 use crate::cause::{first_damage, follows_from};
@@ -46,7 +46,7 @@ pub fn write_problems(out: &mut dyn TextWriter, outcome: &Verification) -> io::R
     let relaxed = if outcome.relaxed.is_empty() { "" } else { "; settings relaxed the checks" };
     let result = match outcome.verdict {
         Verdict::Inconclusive => "the check could not be completed".to_owned(),
-        _ => counted(problems.len(), severity.as_str()),
+        _ => counted(outcome.count_findings(severity) - to_u64(symptoms.len()), severity.as_str()),
     };
     out.headline(&subject, &format!("{result}{relaxed}"))?;
 
@@ -69,14 +69,15 @@ pub fn write_problems(out: &mut dyn TextWriter, outcome: &Verification) -> io::R
 
     let is_shown = |finding: &Finding| shown.iter().any(|other| std::ptr::eq(*other, finding));
     let hidden = outcome.findings.iter().filter(|finding| !is_shown(finding) && !is_symptom(finding));
-    write_hidden_counts(out, &hidden.collect::<Vec<_>>())?;
+    write_hidden_counts(out, &hidden.collect::<Vec<_>>(), &outcome.contents.unlisted)?;
     write_vendor_check(out, outcome)
 }
 
-fn write_hidden_counts(out: &mut dyn TextWriter, hidden: &[&Finding]) -> io::Result<()> {
+fn write_hidden_counts(out: &mut dyn TextWriter, hidden: &[&Finding], unlisted: &FindingCounts) -> io::Result<()> {
     let mut counts = Vec::new();
     for severity in [Severity::Error, Severity::Warning] {
-        let count = hidden.iter().filter(|finding| finding.severity == severity).count();
+        let listed = hidden.iter().filter(|finding| finding.severity == severity).count();
+        let count = unlisted.total(severity).saturating_add(to_u64(listed));
         if count > 0 {
             counts.push(counted(count, severity.as_str()));
         }

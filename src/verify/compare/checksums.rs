@@ -114,6 +114,16 @@ impl ChecksumList {
         self.lines.first().is_some_and(|line| line.is_algorithm_assumed)
     }
 
+    /// Returns the listed names without their directories, in lower case.
+    pub(crate) fn file_names(&self) -> impl Iterator<Item = &[u8]> {
+        self.by_file_name.keys().map(|name| name.as_bytes())
+    }
+
+    /// Whether some lines may be about files that are not among [`Self::file_names`].
+    pub(crate) fn has_unclear_lines(&self) -> bool {
+        self.unknown_lines > 0 || !self.garbled.is_empty()
+    }
+
     /// Whether no line has a digest.
     pub fn is_empty(&self) -> bool {
         self.lines.is_empty()

@@ -3,20 +3,21 @@
 use std::collections::HashSet;
 
 use veritar_core::code::{self, Severity};
-use veritar_core::{Depth, Finding, Location};
+use veritar_core::{Depth, Finding, Location, SkippedCheck};
 use veritar_history::document::{Database, DatabaseKind};
 use veritar_probe::{NO_DEFINITIONS, ProbeResult};
 
 use super::purpose::application_words;
 use super::{DatabaseList, MemberResult};
 
-/// If more tables are defined, every table counts as defined.
-const MAX_TABLES: usize = 1 << 15;
+/// The names of about this many tables are kept.
+const MAX_TABLES: usize = 1 << 18;
 
 #[derive(Default, Clone)]
 pub(crate) struct HollowDatabases {
     /// Whether a member such as a migration creates tables whose names are not known.
     has_unknown_tables: bool,
+    has_too_many_tables: bool,
     defined_tables: HashSet<String>,
     /// One table of each dump without definitions.
     needed_tables: HashSet<String>,
@@ -30,6 +31,7 @@ impl HollowDatabases {
     pub(super) fn add(&mut self, result: &MemberResult) {
         if let Some(inner) = &result.hollow {
             self.has_unknown_tables |= inner.has_unknown_tables;
+            self.has_too_many_tables |= inner.has_too_many_tables;
             self.has_member_without_rows |= inner.has_member_without_rows;
             self.define(inner.defined_tables.iter());
             self.need(inner.needed_tables.iter().min());
@@ -39,9 +41,9 @@ impl HollowDatabases {
     }
 
     fn define<'a>(&mut self, tables: impl Iterator<Item = &'a String>) {
-        self.has_unknown_tables |= self.defined_tables.len() > MAX_TABLES;
-        if !self.has_unknown_tables {
+        if !self.has_unknown_tables && !self.has_too_many_tables {
             self.defined_tables.extend(tables.cloned());
+            self.has_too_many_tables = self.defined_tables.len() >= MAX_TABLES;
         }
     }
 
@@ -75,6 +77,10 @@ impl HollowDatabases {
         let is_defined = self.has_unknown_tables || self.needed_tables.is_subset(&self.defined_tables);
         if is_defined {
             findings.retain(|finding| *finding.code != code::DUMP_NO_DEFINITIONS);
+        } else if self.has_too_many_tables {
+            findings.retain(|finding| *finding.code != code::DUMP_NO_DEFINITIONS);
+            let reason = format!("the dumps define at least {MAX_TABLES} tables");
+            findings.push(SkippedCheck::new("the search for rows without a table", reason).finding());
         } else if findings.iter().all(|finding| *finding.code != code::DUMP_NO_DEFINITIONS) {
             for dump in databases.iter().filter(|dump| dump.lacks_definitions) {
                 let is_fixture = application_words(dump.member.as_bytes()) > 0;

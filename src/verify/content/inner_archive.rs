@@ -10,7 +10,9 @@ use veritar_archive::{
     ContentKind, ContentOrigin, ExpectedContent, FileName, HEAD_BYTES, SingleFile, Treatment, classify, treatment,
 };
 use veritar_core::code::{self, OnError, Severity};
-use veritar_core::{Area, Budget, ExpectedEncryption, Finding, KnownSecrets, SecretProvider, escaped_short};
+use veritar_core::{
+    Area, Budget, ExpectedEncryption, Finding, KnownSecrets, Limits, SecretProvider, SkippedCheck, escaped_short,
+};
 use veritar_envelope::{Format, TrustPolicy};
 use veritar_history::document::Database;
 use veritar_history::{Unreadable, suggests_data_loss};
@@ -171,7 +173,8 @@ impl InnerArchive {
         options.limits.sqlite_log_bytes = self.sqlite_log_bytes;
         let name = FileName::new(&self.path);
         let is_named_like_backup = name.inside_layers().promise().is_backup();
-        if !is_named_like_backup {
+        let is_raised = options.limits.ratio_after_bytes > Limits::default().ratio_after_bytes;
+        if !is_named_like_backup && !is_raised {
             options.limits.ratio_after_bytes = options.limits.ratio_after_bytes.min(MAX_RATIO_AFTER_BYTES);
         }
         ArchiveReader::open_layers(Archive::of_member(source), &options, secrets, GzipDecoding::Sequential)
@@ -317,7 +320,8 @@ impl InnerArchive {
                 continue;
             }
             let affects_restore = [&code::SQL_RUNS_COMMANDS, &code::DUMP_GENERATED].contains(&finding.code);
-            if Area::of(finding.code) == Area::Content || affects_restore || suggests_data_loss(finding.code) {
+            let is_about_content = Area::of(finding.code) == Area::Content || finding.code == &code::LIMIT_SKIPPED;
+            if is_about_content || affects_restore || suggests_data_loss(finding.code) {
                 damage.push(to_fault(finding));
                 continue;
             }
@@ -343,6 +347,11 @@ impl InnerArchive {
             }
         }
 
+        for (code, severity, count) in contents.unlisted.iter() {
+            if damage.iter().chain(&incomplete).any(|fault| (fault.code, fault.severity) == (code, Some(severity))) {
+                result.unlisted.add(code, severity, count);
+            }
+        }
         result.set_faults(damage);
         let content = result.content.get_or_insert_default();
         content.incomplete = incomplete;
@@ -375,11 +384,17 @@ fn with_layers(content: MemberResult, read: ReadOutcome) -> MemberResult {
             MemberResult { counts: ContentCounts::CHECKED, ..content }
         }
         None => content,
+        Some(limit) if damage.is_empty() && limit.code == &code::LIMIT_REACHED => {
+            let skipped = SkippedCheck::new("the content of the member", &limit.message);
+            let fault = ContentFault { code: skipped.code, severity: None, message: skipped.message(), offset: None };
+            let mut result = MemberResult { counts: ContentCounts::NOT_CHECKED, ..MemberResult::with_data() };
+            result.set_faults([fault]);
+            result
+        }
         // A layer could not be opened, for example for lack of a key.
-        Some(obstacle) if damage.is_empty() => MemberResult {
-            unreadable: (obstacle.code != &code::LIMIT_REACHED).then_some(Unreadable::Unknown),
-            ..no_backup::not_checked(obstacle.message.clone())
-        },
+        Some(obstacle) if damage.is_empty() => {
+            MemberResult { unreadable: Some(Unreadable::Unknown), ..no_backup::not_checked(obstacle.message.clone()) }
+        }
         // A layer is damaged.
         Some(_) => {
             let mut result = MemberResult { counts: ContentCounts::CHECKED, ..MemberResult::with_data() };

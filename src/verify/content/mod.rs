@@ -25,7 +25,7 @@ use std::io;
 use std::sync::Arc;
 
 use veritar_archive::{ContentKind, ContentOrigin, FileName, HEAD_BYTES, SingleFile, Treatment, classify, treatment};
-use veritar_core::{Limits, SecretProvider, UNKNOWN_SIZE, base_name, to_u64, to_usize};
+use veritar_core::{FindingCounts, Limits, SecretProvider, UNKNOWN_SIZE, base_name, to_u64, to_usize};
 use veritar_history::document::Database;
 use veritar_history::{Facts, Unreadable};
 use veritar_io::{MemorySource, zeros};
@@ -55,6 +55,8 @@ pub(crate) struct MemberResult {
     pub(crate) content: Option<CheckedContent>,
     /// Counts the member itself, and any nested members that could not be checked.
     pub(crate) counts: ContentCounts,
+    /// The further problems of an inner archive, for which `content` has no room.
+    pub(crate) unlisted: FindingCounts,
     /// Whether the member contains anything worth restoring.
     pub(crate) has_data: bool,
     /// Whether the member is encrypted.
@@ -87,7 +89,13 @@ impl MemberResult {
     /// Stores `faults` as the problems of the member, in place of any earlier ones. An empty list changes nothing.
     fn set_faults(&mut self, faults: impl IntoIterator<Item = ContentFault>) {
         let mut result = ProbeResult::default();
-        result.extend_faults(faults);
+        for fault in faults {
+            let (code, severity, kept) = (fault.code, fault.severity, result.faults().len());
+            result.push_fault(fault);
+            if result.faults().len() == kept {
+                self.unlisted.add(code, severity.unwrap_or(code.severity), 1);
+            }
+        }
         if !result.faults().is_empty() {
             self.content.get_or_insert_default().result = Arc::new(result);
         }

@@ -8,7 +8,7 @@ use std::collections::{HashMap, HashSet};
 
 use veritar_archive::{ExpectedContent, FileName, SingleFile};
 use veritar_core::code::{self, Severity};
-use veritar_core::{Area, Finding, normalized, split_path, without_download_suffix};
+use veritar_core::{Area, Finding, is_skipped_check, normalized, split_path, without_download_suffix};
 use veritar_probe::SqlTraits;
 
 use super::MemberResult;
@@ -24,8 +24,8 @@ const MANY_SCRIPTS: u64 = 5;
 /// SQL that creates no table needs this many rows to be a dump.
 const MIN_ROWS_WITHOUT_TABLES: u64 = 20;
 
-/// Each collection remembers at most this many members or directories.
-const MAX_REMEMBERED: usize = 4096;
+/// The memory for the suspects, and that for the members that can excuse them. A forgotten fault keeps its severity.
+const MAX_REMEMBERED_BYTES: usize = 16 << 20;
 
 /// Only the innermost directories say what a file is for. `test` in `/srv/test/shop/var/db` is the name of a site.
 const TELLING_DIRECTORIES: usize = 3;
@@ -82,6 +82,8 @@ pub(crate) struct MemberPurposes {
     suspects: HashMap<u64, Suspect>,
     scripts_by_directory: HashMap<Vec<u8>, u64>,
     complete_dumps: HashSet<Vec<u8>>,
+    suspect_bytes: usize,
+    other_bytes: usize,
     /// Whether any member has data, and no fault.
     pub(crate) has_sound_data: bool,
 }
@@ -106,12 +108,17 @@ impl MemberPurposes {
         self.hollow.add(result);
         let is_dump =
             !is_script && (result.sql.is_some() || content.file.is_some_and(|file| file != SingleFile::Export));
-        if has_faults && self.suspects.len() < MAX_REMEMBERED {
+        let bytes = path.len() + size_of::<Suspect>();
+        let has_room = self.other_bytes < MAX_REMEMBERED_BYTES;
+        if has_faults && self.suspect_bytes < MAX_REMEMBERED_BYTES {
+            self.suspect_bytes += bytes;
             self.suspects
                 .insert(offset, Suspect { path, modified, sql: result.sql, is_dump, is_pointer: result.is_pointer });
-        } else if is_script && self.scripts_by_directory.len() < MAX_REMEMBERED {
+        } else if is_script && has_room {
+            self.other_bytes += bytes;
             *self.scripts_by_directory.entry(split_path(&path).0.to_vec()).or_default() += 1;
-        } else if is_dump && !has_faults && self.complete_dumps.len() < MAX_REMEMBERED {
+        } else if is_dump && !has_faults && has_room {
+            self.other_bytes += bytes;
             self.complete_dumps.insert(path);
         }
         is_script
@@ -120,7 +127,7 @@ impl MemberPurposes {
     /// Lowers a finding about a member that is no backup. `newest` is the time of the newest member.
     pub(crate) fn excuse(&self, finding: &mut Finding, newest: Option<i64>) {
         let Some(suspect) = finding.location.offset.and_then(|offset| self.suspects.get(&offset)) else { return };
-        if !self.has_sound_data || finding.severity == Severity::Info || finding.code == &code::LIMIT_REACHED {
+        if !self.has_sound_data || finding.severity == Severity::Info || is_skipped_check(finding.code) {
             return;
         }
         let is_old = newest.is_some_and(|newest| newest.saturating_sub(suspect.modified) > OLD_SECONDS);

@@ -400,6 +400,13 @@ impl Sink for DeepSearch {
         zeros(passed).try_for_each(|bytes| self.data(&Chunk { offset: 0, bytes }))
     }
 
+    fn skip_hole(&mut self) -> bool {
+        self.current.as_ref().is_none_or(|current| {
+            let needs_content = current.does_name_match && self.shared.query.needs_content();
+            current.inner.is_none() && !needs_content
+        })
+    }
+
     fn end(&mut self, is_complete: bool) -> ControlFlow<()> {
         let in_part = self.part.take().zip(self.shared.query.content.as_ref()).and_then(|(mut part, expression)| {
             self.dates.add_part(part.take_dates());

@@ -9,7 +9,7 @@ use std::hash::{BuildHasher as _, RandomState};
 
 use jiff::Timestamp;
 use veritar_core::code::{self, Severity};
-use veritar_core::{Entry, EntryKind, Finding, Location, normalized};
+use veritar_core::{Entry, EntryKind, Finding, Location, SkippedCheck, normalized};
 use veritar_history::DuplicityChain;
 use veritar_probe::{DuplicityFile, DuplicityRole, DuplicityTime};
 
@@ -109,6 +109,10 @@ impl DuplicitySets {
             facts.options.insert("--no-encryption".to_owned());
         }
 
+        if self.change_bytes > MAX_BYTES || self.sets + self.options.len() >= MAX_SETS {
+            let skipped = SkippedCheck::unwatched("the files that duplicity restores", "there are too many to list");
+            return Some(RestoredChain { facts, made, finding: Some(skipped.finding()) });
+        }
         let chain = match self.chain_to(newest) {
             Ok(chain) => chain,
             Err(reason) => {
@@ -135,9 +139,6 @@ impl DuplicitySets {
     fn chain_to(&self, newest: &DuplicityFile) -> Result<Vec<(i64, &ChangeList)>, &'static str> {
         if self.manifests.len() > 1 {
             return Err("several jobs share the directory");
-        }
-        if self.change_bytes > MAX_BYTES {
-            return Err("there are too many");
         }
         let mut chain = Vec::new();
         let mut wanted = seconds(&newest.time);

@@ -530,6 +530,7 @@ impl ArchiveReader {
         if let Some(finding) = no_members_finding(&summary, stack.depth, collector.findings.is_empty()) {
             collector.finding(&finding);
         }
+        self.outcome.unlisted = collector.findings.unlisted().clone();
         self.outcome.findings = collector.findings.finish(&Location::whole());
         sort_by_location(&mut self.outcome.findings);
         self.outcome.summary = Some(summary);

@@ -13,6 +13,7 @@ use std::time::{Duration, Instant, SystemTime};
 use veritar_io::{ArchivePath, file_version};
 
 use crate::compare::{ChecksumList, ChecksumScope};
+use crate::records::free_lists::{FreeLists, KnownLists};
 use crate::records::names::{RECORD_BYTES, UnusualNames};
 
 /// A list in an object store is read again after this time, because only a request could tell whether it has changed.
@@ -28,6 +29,7 @@ pub struct FolderChecksums {
     /// The cached lists, by the name of their file.
     lists: Mutex<BTreeMap<String, CachedList>>,
     names: Mutex<Option<DirectoryNames>>,
+    free_lists: Mutex<KnownLists>,
     par2: super::par2_files::Par2Directories,
     siblings: Mutex<Option<Siblings>>,
 }
@@ -47,9 +49,16 @@ struct DirectoryNames {
     modified: Option<SystemTime>,
     read: Instant,
     names: UnusualNames,
+    free_lists: FreeLists,
 }
 
 impl DirectoryNames {
+    fn for_archive(&self, archive: &ArchivePath, name: &str) -> Vec<(String, ChecksumScope)> {
+        let mut files = self.names.for_archive(name);
+        files.extend(self.free_lists.about(archive).into_iter().map(|list| (list, ChecksumScope::Directory)));
+        files
+    }
+
     /// Whether the names are still valid for a directory that now has the time `modified`. Without such a time, they
     /// expire after [`MAX_AGE`].
     fn is_current(&self, modified: Option<SystemTime>) -> bool {
@@ -97,11 +106,8 @@ impl FolderChecksums {
     /// Returns the list at `path`, or `None` if there is no such file.
     #[doc(hidden)]
     pub fn read(&self, path: &ArchivePath) -> io::Result<Option<DatedList>> {
-        let (version, max_age) = match path {
-            ArchivePath::File(file) => (Some(file_version(file)), Duration::MAX),
-            ArchivePath::Object(object) => (object.info.as_ref().map(|info| format!("{info:?}")), MAX_AGE),
-            ArchivePath::StandardInput => (None, Duration::ZERO),
-        };
+        let version = list_version(path);
+        let max_age = if path.file().is_some() { Duration::MAX } else { MAX_AGE };
 
         // The lock is held while the list is read, so that only one thread reads it.
         let mut lists = self.lists.lock().unwrap_or_else(PoisonError::into_inner);
@@ -112,11 +118,7 @@ impl FolderChecksums {
             return Ok(Some(known.list.clone()));
         }
 
-        let Some((modified, text)) = path.read_if_exists(RECORD_BYTES + 1)? else { return Ok(None) };
-        if text.len() as u64 > RECORD_BYTES {
-            return Err(io::Error::other(format!("larger than {RECORD_BYTES} bytes")));
-        }
-        let list = (modified, Arc::new(ChecksumList::parse(&text)));
+        let Some(list) = read_list(path)? else { return Ok(None) };
         if let Some(version) = version {
             if lists.len() >= MAX_LISTS {
                 lists.clear();
@@ -145,7 +147,7 @@ impl FolderChecksums {
             && known.directory == directory
             && known.is_current(modified)
         {
-            return known.names.for_archive(name);
+            return known.for_archive(archive, name);
         }
 
         let files = match archive {
@@ -153,10 +155,29 @@ impl FolderChecksums {
             _ => archive.sibling_names().unwrap_or_default().into_iter().collect(),
         };
         let names = UnusualNames::new(&files);
-        let matching = names.for_archive(name);
-        *last = Some(DirectoryNames { directory, modified, read: Instant::now(), names });
-        matching
+        let mut known_lists = self.free_lists.lock().unwrap_or_else(PoisonError::into_inner);
+        let free_lists = known_lists.beside(archive, &names.free_lists);
+        let read = Instant::now();
+        last.insert(DirectoryNames { directory, modified, read, names, free_lists }).for_archive(archive, name)
     }
+}
+
+/// Returns a value that changes whenever the file changes.
+pub(super) fn list_version(path: &ArchivePath) -> Option<String> {
+    match path {
+        ArchivePath::File(file) => Some(file_version(file)),
+        ArchivePath::Object(object) => object.info.as_ref().map(|info| format!("{info:?}")),
+        ArchivePath::StandardInput => None,
+    }
+}
+
+/// Returns the list at `path`, or `None` if there is no such file.
+pub(super) fn read_list(path: &ArchivePath) -> io::Result<Option<DatedList>> {
+    let Some((modified, text)) = path.read_if_exists(RECORD_BYTES + 1)? else { return Ok(None) };
+    if text.len() as u64 > RECORD_BYTES {
+        return Err(io::Error::other(format!("larger than {RECORD_BYTES} bytes")));
+    }
+    Ok(Some((modified, Arc::new(ChecksumList::parse(&text)))))
 }
 
 /// Returns a value that identifies the directory of `archive`.

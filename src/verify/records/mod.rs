@@ -5,6 +5,7 @@
 //! A *sidecar file* is a separate file next to the archive.
 
 mod directory_cache;
+mod free_lists;
 mod names;
 mod par2_files;
 

@@ -7,6 +7,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use veritar_history::document::RECEIPT_SUFFIX;
 
+use super::free_lists::COMPARED_LISTS;
 use crate::compare::ChecksumScope;
 
 /// Maximum size of a receipt or checksum file.
@@ -35,10 +36,6 @@ const ALGORITHMS: [&str; 8] = ["sha256", "sha512", "sha384", "sha224", "sha1", "
 
 /// The names of checksum lists that do not mention an algorithm.
 const LISTS: [&str; 8] = ["checksum", "checksums", "hashes", "filehash", "filehashes", "sums", "shasums", "shasums256"];
-
-/// The maximum number of freely named lists, such as `monday.sha256`, in one directory. Such a file matches no archive
-/// by name. If there are more, they probably belonged to archives that were deleted, and none of them is read.
-const MAX_FREELY_NAMED_LISTS: usize = 8;
 
 /// Returns the kind of the sidecar file with this name, and the name of the archive that it describes. The archive name
 /// is empty for a list that covers its entire directory.
@@ -120,13 +117,14 @@ pub(super) struct UnusualNames {
     by_archive: BTreeMap<String, Vec<(String, ChecksumScope)>>,
     /// The lists that may cover any archive in the directory.
     directory_lists: Vec<String>,
+    /// The freely named lists, if there are too many to compare each archive with all of them.
+    pub(super) free_lists: Vec<String>,
 }
 
 impl UnusualNames {
     /// Finds the checksum files among the `names` of all files in a directory.
     pub(super) fn new(names: &BTreeSet<String>) -> Self {
         let mut found = Self::default();
-        let mut freely_named = Vec::new();
         for name in names.iter().filter(|name| *name != DIRECTORY_CHECKSUMS) {
             if let Some(archive) = rotated_archive(name) {
                 found.by_archive.entry(archive).or_default().push((name.clone(), ChecksumScope::Archive));
@@ -149,11 +147,11 @@ impl UnusualNames {
                 found.by_archive.entry(archive.to_owned()).or_default().push((name.clone(), ChecksumScope::Directory));
             } else if !archive.contains('.') {
                 // A name such as `monday.sha256` matches no archive, so the file may list any of them.
-                freely_named.push(name.clone());
+                found.free_lists.push(name.clone());
             }
         }
-        if freely_named.len() <= MAX_FREELY_NAMED_LISTS {
-            found.directory_lists.append(&mut freely_named);
+        if found.free_lists.len() <= COMPARED_LISTS {
+            found.directory_lists.append(&mut found.free_lists);
         }
         found
     }

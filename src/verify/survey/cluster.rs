@@ -1,14 +1,21 @@
 //! Lists the objects in the Raft log of a swarm, and the repositories of a registry. It keeps only their names.
 
 use std::collections::{BTreeMap, BTreeSet};
+use std::io::Read as _;
 
-use veritar_core::{Limits, Secret, base_name, escaped_short, parent_path, to_usize};
+use veritar_core::{Limits, Secret, SkippedCheck, base_name, escaped_short, parent_path, to_u64, to_usize};
 use veritar_history::{Facts, INTERLOCK_CONFIG};
+use veritar_io::{Spool, SpooledPiece};
 use veritar_probe::{SwarmNetwork, SwarmObjectKind, SwarmObjects, SwarmStore, UnlockKey, unlock_key_file};
 use zeroize::Zeroizing;
 
-/// The log is held until its key has been read, but only up to this size.
-const MAX_HELD_BYTES: usize = 128 << 20;
+/// The files of the log and its key can come in any order, so the log is spooled, up to this size.
+const MAX_HELD_BYTES: usize = 2 << 30;
+/// A snapshot is decrypted in memory. SwarmKit can send up to 128 MB to another manager.
+const MAX_MEMORY_BYTES: usize = 256 << 20;
+const MAX_FILES: usize = 4096;
+/// The log is spooled and replayed in pieces of this size. No key file is as large.
+const PIECE_BYTES: usize = 32 << 10;
 const MAX_REPOSITORIES: usize = 1 << 16;
 /// A log is preallocated with zeros. These few are kept, because its last record can end with some.
 const KEPT_ZEROS: usize = 512;
@@ -25,10 +32,56 @@ pub struct ClusterObjects {
     pub names: Vec<String>,
 }
 
+/// The reason why the objects of a swarm are unknown.
+#[derive(Clone, Copy)]
+enum UnreadLog {
+    TooLarge,
+    TemporaryFile,
+    Locked,
+    Damaged,
+}
+
+impl UnreadLog {
+    fn as_str(self) -> &'static str {
+        match self {
+            Self::TooLarge => "its Raft log is too large; `veritar rehearse` counts the objects",
+            Self::TemporaryFile => "a temporary file cannot be read; set TMPDIR to another disk",
+            Self::Locked => "the swarm is locked; add --unlock-key-file",
+            Self::Damaged => "its Raft log cannot be read",
+        }
+    }
+}
+
+/// A file of the log, or its key.
+#[derive(Default)]
+struct HeldFile {
+    pieces: Vec<SpooledPiece>,
+    /// The content after those pieces.
+    rest: Zeroizing<Vec<u8>>,
+    bytes: usize,
+}
+
+impl HeldFile {
+    /// Appends this many `zeros`, and then `block`.
+    fn append(&mut self, zeros: usize, block: &[u8], spool: &Spool) {
+        let blocks_of_zeros =
+            (0..zeros).step_by(KEPT_ZEROS).map(|done| &[0; KEPT_ZEROS][..KEPT_ZEROS.min(zeros - done)]);
+        for bytes in blocks_of_zeros.chain([block]) {
+            self.rest.extend_from_slice(bytes);
+            self.bytes += bytes.len();
+            if self.rest.len() >= PIECE_BYTES {
+                self.pieces.push(spool.append(&self.rest));
+                self.rest.clear();
+            }
+        }
+    }
+}
+
 #[derive(Default)]
 pub(super) struct ClusterState {
-    files: BTreeMap<Vec<u8>, Zeroizing<Vec<u8>>>,
-    current: Option<(Vec<u8>, Zeroizing<Vec<u8>>)>,
+    files: BTreeMap<Vec<u8>, HeldFile>,
+    current: Option<(Vec<u8>, HeldFile)>,
+    spool: Spool,
     /// The zeros at the end of the current file, which are not stored yet.
     zeros: usize,
     held_bytes: usize,
@@ -47,7 +100,8 @@ impl ClusterState {
             && base_name(parent_path(parent_path(path))) == b"raft";
         if is_log || path.ends_with(KEY_FILE) {
             self.held_bytes = self.held_bytes.saturating_add(path.len() + KEY_CAPACITY);
-            (self.current, self.zeros) = (Some((path.to_vec(), Vec::with_capacity(KEY_CAPACITY).into())), 0);
+            let file = HeldFile { rest: Vec::with_capacity(KEY_CAPACITY).into(), ..HeldFile::default() };
+            (self.current, self.zeros) = (Some((path.to_vec(), file)), 0);
         } else if path.ends_with(b"/current/link") && self.repositories.len() < MAX_REPOSITORIES {
             let path = String::from_utf8_lossy(path);
             let name = path.split_once("v2/repositories/").and_then(|(_, rest)| rest.split_once("/_manifests/"));
@@ -55,7 +109,16 @@ impl ClusterState {
         }
     }
 
+    fn is_too_large(&self) -> bool {
+        self.held_bytes > MAX_HELD_BYTES
+            || self.files.len() >= MAX_FILES
+            || self.spool.memory_bytes() > MAX_MEMORY_BYTES
+    }
+
     pub(super) fn data(&mut self, bytes: &[u8]) {
+        if self.current.is_some() && self.is_too_large() {
+            self.current = None;
+        }
         let Some((_, content)) = &mut self.current else { return };
         for block in bytes.chunks(KEPT_ZEROS) {
             if [0; KEPT_ZEROS].starts_with(block) {
@@ -66,8 +129,7 @@ impl ClusterState {
             if self.held_bytes > MAX_HELD_BYTES {
                 return;
             }
-            content.extend(std::iter::repeat_n(0, std::mem::take(&mut self.zeros)));
-            content.extend_from_slice(block);
+            content.append(std::mem::take(&mut self.zeros), block, &self.spool);
         }
     }
 
@@ -77,9 +139,9 @@ impl ClusterState {
 
     pub(super) fn end(&mut self) {
         if let Some((path, mut content)) = self.current.take()
-            && self.held_bytes <= MAX_HELD_BYTES
+            && !self.is_too_large()
         {
-            content.extend(std::iter::repeat_n(0, self.zeros.min(KEPT_ZEROS)));
+            content.append(self.zeros.min(KEPT_ZEROS), &[], &self.spool);
             self.files.insert(path, content);
         }
     }
@@ -100,18 +162,23 @@ impl ClusterState {
         }
         kinds.push(ClusterObjects { kind: "repositories".to_owned(), names: self.repositories.into_iter().collect() });
         kinds.retain(|objects| !objects.names.is_empty());
-        (kinds, objects.err())
+        (kinds, objects.err().map(UnreadLog::as_str))
     }
 
     /// Adds the settings that a restore must apply again, if a swarm can be read.
-    pub(super) fn add_settings(&self, facts: &mut Facts) {
+    pub(super) fn add_settings(&self, facts: &mut Facts) -> Result<(), SkippedCheck> {
         /// Each change of the settings leaves a config behind.
         const MAX_CONFIGS: usize = 8;
         const DEFAULT_PORT: u64 = 4789;
         const DEFAULT_POOL: (&str, u64) = ("10.0.0.0/8", 24);
 
-        let Some((objects, network)) = self.read_swarm().ok().filter(|(objects, _)| !objects.is_empty()) else {
-            return;
+        let (objects, network) = match self.read_swarm() {
+            Ok((objects, network)) if !objects.is_empty() => (objects, network),
+            Err(reason @ (UnreadLog::TooLarge | UnreadLog::TemporaryFile)) => {
+                return Err(SkippedCheck::new("the network settings of the swarm", reason.as_str()));
+            }
+            // The rules report a locked or damaged log.
+            Ok(_) | Err(UnreadLog::Locked | UnreadLog::Damaged) => return Ok(()),
         };
         let configs =
             objects.iter().filter(|((kind, _), _)| *kind == SwarmObjectKind::Config).map(|(_, config)| config);
@@ -129,34 +196,46 @@ impl ClusterState {
         if ![0, DEFAULT_PORT].contains(&network.port) {
             set("--data-path-port", network.port.to_string());
         }
+        Ok(())
     }
 
-    fn read_swarm(&self) -> Result<(SwarmObjects, SwarmNetwork), &'static str> {
-        const UNREADABLE: &str = "its Raft log cannot be read";
-
-        if self.held_bytes > MAX_HELD_BYTES {
-            return Err("its Raft log is too large; `veritar rehearse` counts the objects");
+    fn read_swarm(&self) -> Result<(SwarmObjects, SwarmNetwork), UnreadLog> {
+        if self.is_too_large() {
+            return Err(UnreadLog::TooLarge);
         }
-        let key_file = self.files.iter().find_map(|(path, content)| Some((path.strip_suffix(KEY_FILE)?, content)));
+        let key_file = self.files.iter().find_map(|(path, file)| Some((path.strip_suffix(KEY_FILE)?, &file.rest)));
         if self.files.len() <= 1 {
             return Ok(Default::default());
         }
         let Some((root, key_file)) = key_file else { return Ok(Default::default()) };
         let keys: Vec<UnlockKey> = self.unlock_keys.iter().filter_map(UnlockKey::parse).collect();
-        let unlocked = unlock_key_file(key_file, &keys).map_err(|_| "the swarm is locked; add --unlock-key-file")?;
-        let mut store = SwarmStore::new(unlocked.as_ref().map_or(key_file, Secret::reveal)).ok_or(UNREADABLE)?;
+        let unlocked = unlock_key_file(key_file, &keys).map_err(|_| UnreadLog::Locked)?;
+        let mut store =
+            SwarmStore::new(unlocked.as_ref().map_or(key_file, Secret::reveal)).ok_or(UnreadLog::Damaged)?;
 
         let files_in = |directory: &str| {
             let directory = [root, directory.as_bytes()].concat();
             self.files.iter().filter(move |(path, _)| path.starts_with(&directory)).map(|(_, content)| content)
         };
         if let Some(newest) = files_in("raft/snap-v3-encrypted/").next_back() {
-            store.add_snapshot(newest).map_err(|_| UNREADABLE)?;
+            if newest.bytes > MAX_MEMORY_BYTES {
+                return Err(UnreadLog::TooLarge);
+            }
+            let mut snapshot = Vec::with_capacity(newest.bytes);
+            let mut reader = self.spool.reader(newest.pieces.clone()).chain(newest.rest.as_slice());
+            reader.read_to_end(&mut snapshot).map_err(|_| UnreadLog::TemporaryFile)?;
+            store.add_snapshot(snapshot).map_err(|_| UnreadLog::Damaged)?;
         }
         for log in files_in("raft/wal-v3-encrypted/") {
-            store.add_log(log, &Limits::default()).map_err(|_| UNREADABLE)?;
+            let mut spooled = log.pieces.iter().map(|piece| self.spool.read(piece)).peekable();
+            let readable = std::iter::from_fn(|| spooled.next_if(Result::is_ok)?.ok());
+            let replayed = store.add_log(to_u64(log.bytes), readable.chain([log.rest.to_vec()]), &Limits::default());
+            if spooled.peek().is_some() {
+                return Err(UnreadLog::TemporaryFile);
+            }
+            replayed.map_err(|_| UnreadLog::Damaged)?;
         }
         let network = store.network().clone();
-        Ok((store.finish().map_err(|_| UNREADABLE)?, network))
+        Ok((store.finish().map_err(|_| UnreadLog::Damaged)?, network))
     }
 }

@@ -4,7 +4,7 @@ mod cluster;
 mod required;
 mod sizes;
 
-use veritar_core::{Entry, Finding, Secret, known_size, normalized, to_u64};
+use veritar_core::{Entry, Finding, Secret, SkippedCheck, known_size, normalized, to_u64};
 
 use cluster::ClusterState;
 use required::RequiredPaths;
@@ -176,15 +176,12 @@ impl Survey {
         self.required.check()
     }
 
-    pub(crate) fn add_facts(&self, facts: &mut veritar_history::Facts) {
+    /// Returns a warning if a limit or an error has kept some facts out.
+    pub(crate) fn add_facts(&self, facts: &mut veritar_history::Facts) -> Option<SkippedCheck> {
         if facts.duplicity.as_ref().is_none_or(|chain| chain.bytes.is_some()) {
             facts.required = self.recorded.matches();
         }
-        if let Some(cluster) = self.cluster.as_ref()
-            && self.wants_swarm_settings
-        {
-            cluster.add_settings(facts);
-        }
+        if self.wants_swarm_settings { self.cluster.as_ref()?.add_settings(facts).err() } else { None }
     }
 
     pub(crate) fn into_overview(self) -> Option<Box<Overview>> {

@@ -126,6 +126,7 @@ impl Verifier<'_> {
         self.has_data |= result.has_data;
         self.has_encrypted_members |= result.is_encrypted;
         self.counts += result.counts;
+        self.unlisted.merge(&result.unlisted);
         if self.single_file.is_some() {
             self.purposes.set_only_file(&result);
         }

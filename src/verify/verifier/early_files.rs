@@ -2,7 +2,7 @@
 
 use std::collections::VecDeque;
 
-use veritar_core::{Entry, normalized};
+use veritar_core::Entry;
 use veritar_probe::{ArchiveFiles, EarlyFile};
 
 /// The pass through the archive in which an early file is hashed.
@@ -19,48 +19,38 @@ pub(super) enum Pass {
 pub(super) struct EarlyFiles {
     /// The files that wait for their SHA-256, in the order of the archive.
     waiting: VecDeque<EarlyFile>,
-    current: Option<CurrentFile>,
-    /// The normalised path of the current file. The buffer is reused.
-    path: Vec<u8>,
-}
-
-struct CurrentFile {
-    size: u64,
-    offset: u64,
-    pass: Pass,
+    current: Option<(EarlyFile, Pass)>,
+    /// Finished files, whose memory is reused.
+    spare: Vec<EarlyFile>,
 }
 
 impl EarlyFiles {
-    pub(super) fn begin(&mut self, entry: &Entry<'_>, size: u64, pass: Pass) {
-        self.path.clear();
-        self.path.extend_from_slice(&normalized(entry.path));
-        self.current = Some(CurrentFile { size, offset: entry.offset, pass });
-        if pass == Pass::First {
-            self.waiting.push_back(EarlyFile::default());
-        }
+    pub(super) fn begin(&mut self, entry: &Entry<'_>, pass: Pass) {
+        self.current = Some((self.spare.pop().unwrap_or_default().followed_by(entry), pass));
     }
 
     pub(super) fn data(&mut self, bytes: &[u8]) {
-        if let (Some(CurrentFile { pass: Pass::First, .. }), Some(file)) = (&self.current, self.waiting.back_mut()) {
+        if let Some((file, Pass::First)) = &mut self.current {
             file.update(bytes);
         }
     }
 
     pub(super) fn end(&mut self, is_complete: bool, files: &mut ArchiveFiles) {
-        let Some(CurrentFile { size, offset, pass }) = self.current.take() else { return };
-        if !is_complete {
-            return;
-        }
-        let row = files.add_early_file(&self.path, size, offset);
-        if let (Pass::First, Some(file)) = (pass, self.waiting.back_mut()) {
-            file.row = row;
+        match self.current.take() {
+            Some((file, Pass::First)) => self.waiting.push_back(file),
+            Some((file, Pass::Second)) if is_complete => {
+                files.add_unhashed_file(&file);
+                self.spare.push(file);
+            }
+            _ => {}
         }
     }
 
     /// Takes the SHA-256 of the oldest waiting file. An incomplete file has none.
     pub(super) fn add_digest(&mut self, sha256: Option<[u8; 32]>, files: &mut ArchiveFiles) {
         if let (Some(file), Some(sha256)) = (self.waiting.pop_front(), sha256) {
-            files.set_digests(&file, &sha256);
+            files.add_early_file(&file, &sha256);
+            self.spare.push(file);
         }
     }
 }

@@ -16,7 +16,7 @@ use std::collections::VecDeque;
 use std::sync::Arc;
 
 use veritar_archive::{SingleFile, WorkerPool};
-use veritar_core::{Entry, Limits, SecretProvider, clipped_path, normalized};
+use veritar_core::{Entry, FindingCounts, Limits, SecretProvider, clipped_path, normalized};
 use veritar_history::document::{Blob, RegistryBlobs};
 use veritar_io::LaneGain;
 use veritar_probe::{DigestScope, Evidence, ProbeInput, ProbeResult, ProbeRunner};
@@ -55,6 +55,8 @@ pub(crate) struct Verified {
     pub(crate) members: Vec<MemberDigest>,
     /// Counts the members whose content was checked, except those that were only probed by rules.
     pub(crate) counts: ContentCounts,
+    /// The findings about inner archives that were only counted.
+    pub(crate) unlisted: FindingCounts,
     pub(crate) databases: DatabaseList,
     pub(crate) facts: FactCollector,
     pub(crate) survey: Option<Box<Survey>>,
@@ -97,6 +99,7 @@ pub(crate) struct Verifier<'s> {
     /// The path and offset of the member that `content_check` is checking.
     checked_path: Vec<u8>,
     checked_offset: u64,
+    unlisted: FindingCounts,
     counts: ContentCounts,
     databases: DatabaseList,
     facts: FactCollector,
@@ -207,6 +210,7 @@ impl<'s> Verifier<'s> {
             has_encrypted_members: false,
             checked_path: Vec::new(),
             checked_offset: 0,
+            unlisted: FindingCounts::default(),
             current: CurrentMember::default(),
             pending: VecDeque::new(),
             early_files: EarlyFiles::default(),
@@ -276,6 +280,7 @@ impl<'s> Verifier<'s> {
             blobs,
             members,
             counts: self.counts,
+            unlisted: self.unlisted,
             databases: self.databases,
             facts: self.facts,
             survey: self.survey,
@@ -301,6 +306,7 @@ impl<'s> Verifier<'s> {
         );
         self.content_check.keep_decoded_start(self.probes.wanted_decoded_bytes());
         self.content_check.begin_probes(entry.path, size, requests);
+        self.evaluator.begin_probes(entry, requests);
     }
 
     /// Whether the content of the current member is passed to the hasher.

@@ -71,9 +71,9 @@ impl Sink for Verifier<'_> {
 
         let blob = self.blobs.as_mut().and_then(|blobs| blobs.begin(entry));
         let is_early_file = self.evaluator.is_only_precaution(&requests) && !self.probes.expects_checksums();
-        if is_early_file && let Some(size) = size {
+        if is_early_file && size.is_some() {
             let pass = if blob.is_some() || self.evaluator.files().has_list() { Pass::First } else { self.early_pass };
-            self.early_files.begin(entry, size, pass);
+            self.early_files.begin(entry, pass);
             self.current.waiting = if pass == Pass::First { Waiting::EarlyFile } else { Waiting::Nothing };
             self.begin_hashing(entry, blob, (pass == Pass::First).then_some(DigestScope::WholeContent));
             return MemberAction::Read;

@@ -174,7 +174,7 @@ fn a_full_census_is_bounded_and_reports_only_true_losses() {
     let mut random = Random::new(1);
     let mut baseline = Baseline::default();
     let mut lost = Vec::new();
-    let step = by_tier(400, 5000);
+    let step = by_tier(400, 20_000);
     for night in 1..=4 {
         lost.extend((0..step / 10).map(|_| format!("t{}", random.below(step))));
         let names = (0..night * step).map(|number| format!("t{number}")).filter(|name| !lost.contains(name));
@@ -190,7 +190,7 @@ fn a_full_census_is_bounded_and_reports_only_true_losses() {
             [0, 9],
         );
         let (census, _) = taker.finish();
-        assert!(serde_json::to_vec(&census).unwrap().len() < 40 << 10);
+        assert!(census.items.len() <= 16_384 + 65_536 + 2);
         baseline.add(&census, Sighting::default(), &ItemChoices::default());
     }
     assert!(!baseline.losses.is_empty());

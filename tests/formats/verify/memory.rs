@@ -1,10 +1,7 @@
 //! Backups of large clusters must pass with the default limits, and within the memory that `docs/reference/settings.md`
 //! states.
 
-use std::io::Write as _;
-use std::process::Stdio;
-
-use support::launch::{veritar_path, wrapper};
+use support::shell::Shell;
 use support::{options, secrets, whole};
 use veritar_core::Limits;
 use veritar_testkit::products::images::many;
@@ -12,21 +9,9 @@ use veritar_testkit::products::{Member, pack, swarm};
 use veritar_testkit::raft::{FILE_BYTES, Wal, bytes, number, sealed};
 use veritar_verify::{Archive, Verdict, verify};
 
-/// Verifies an archive from standard input. The kernel refuses to allocate more than `mebibytes`.
-fn assert_passes_within(mebibytes: u32, archive: &[u8]) {
-    let limit = format!("ulimit -d {}", mebibytes << 10);
-    let script = format!("{limit} && exec \"$0\" verify --threads 1 --hash none --archive-hash none -");
-    let mut child = wrapper("sh")
-        .args(["-c", &script, veritar_path()])
-        .stdin(Stdio::piped())
-        .stdout(Stdio::piped())
-        .stderr(Stdio::piped())
-        .spawn()
-        .unwrap();
-    let written = child.stdin.take().unwrap().write_all(archive);
-    let output = child.wait_with_output().unwrap();
-    let shown = [output.stdout, output.stderr].concat();
-    assert!(output.status.success() && written.is_ok(), "{}", String::from_utf8_lossy(&shown));
+/// Runs a command on `swarm.tar`. The kernel refuses to allocate more than `mebibytes`.
+fn run_within(mebibytes: u32, shell: &Shell, command: &str) -> String {
+    shell.ok(&format!("ulimit -d {}; veritar {command} --threads 1 swarm.tar", mebibytes << 10))
 }
 
 /// The key of the Raft log, from the header of a node's key file.
@@ -46,7 +31,9 @@ fn swarm_with_large_configs() {
     let mut members = swarm::manager();
     let key = members.iter().find(|member| member.name.ends_with("swarm-node.key")).unwrap();
     let key = raft_key(key.content.as_ref().unwrap());
-    let request = [number(1, 1 << 60), bytes(2, &[number(1, 1), bytes(7, &vec![7; 500_000])].concat())].concat();
+    let specification = [bytes(1, &bytes(1, b"large-config")), bytes(2, &vec![7; 500_000])].concat();
+    let config = [bytes(1, b"id"), bytes(3, &specification)].concat();
+    let request = [number(1, 1 << 60), bytes(2, &[number(1, 1), bytes(10, &config)].concat())].concat();
     // Encrypting one record takes long enough in a debug build.
     let record = sealed(&key, 1, &request);
     let mut log = Wal::first("node").state(2, 1);
@@ -71,7 +58,11 @@ fn swarm_with_large_configs() {
     }
     let archive = pack(&members);
     assert!(archive.len() > 75_000_000);
-    assert_passes_within(64, &archive);
+    let shell = Shell::new("");
+    shell.write("swarm.tar", &archive);
+    run_within(64, &shell, "verify --hash none --archive-hash none");
+    run_within(96, &shell, "audit --at 2026-11-21");
+    assert!(run_within(96, &shell, "show").contains("large-config"));
 }
 
 /// Names, references and links that one image may need, as `--limit references` counts them: see the description of

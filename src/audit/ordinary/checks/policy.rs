@@ -9,7 +9,7 @@ use veritar_history::document::ArchiveRecord;
 use super::{Backup, Checks, finding};
 use crate::ordinary::backup::Breach;
 use crate::policy::{exceeded_age_rules, problems_of_chain};
-use crate::readiness::{MAX_REPEATED, repeated};
+use crate::readiness::{is_repeated, repeated};
 
 impl Checks<'_> {
     pub(super) fn apply_policy(&mut self, position: usize, newest: &Backup, record: &ArchiveRecord) {
@@ -30,11 +30,9 @@ impl Checks<'_> {
             };
             warning.severity == Severity::Warning && is_shown
         });
-        // Many warnings with one code must not hide another, because only that one may be alarming.
         let mut codes = BTreeSet::new();
         for (count, (link, warning)) in warnings.into_iter().enumerate() {
-            let is_new_code = codes.insert(&warning.code);
-            if count < MAX_REPEATED || (is_new_code && warning.kind().is_about_lost_data()) {
+            if is_repeated(warning, count, &mut codes) {
                 let name = if std::ptr::eq(link, record) { newest.name() } else { file_name(link.path()) };
                 self.findings.push(repeated(warning, &name));
             }

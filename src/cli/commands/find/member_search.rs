@@ -155,7 +155,9 @@ impl MemberSearch {
             ControlFlow::Continue(())
         };
         let add_unchanged = |path: &[u8]| self.add_unchanged(path, &mut found.borrow_mut());
-        let new_sink = |_: &_| WithUnchanged::new(MemberDigester::new(options, select, receive), &add_unchanged);
+        let new_sink = |_: &_| {
+            WithUnchanged::new(MemberDigester::new(options, select, receive).with_optional_digests(), &add_unchanged)
+        };
         let finish = |all: WithUnchanged<'_, MemberDigester<_, _, _>>| {
             all.sink.finish().map_err(|error| Error::from(error).into())
         };

@@ -7,13 +7,15 @@ use std::ops::Not;
 
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
-use veritar_core::{DirectoryRole, base_name_str, directory_role, name_words};
+use veritar_core::{DirectoryRole, SkippedCheck, base_name_str, directory_role, name_words};
 
 use super::hash;
 use crate::census::place::stable_path;
 
 /// The list has at most this many files, apart from watched ones. Those nearest to the top come first.
-const MAX_FILES: usize = 256;
+const MAX_FILES: usize = 16_384;
+
+const COMPONENT_DIGITS: usize = 8;
 
 /// A path in which each component is replaced by its hash.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize, JsonSchema)]
@@ -24,12 +26,18 @@ impl HashedPath {
     pub fn of(path: &[u8]) -> Self {
         let stable = stable_path(path);
         let components = stable.split('/').filter(|component| !component.is_empty());
-        Self(components.map(|component| format!("{:08x}", hash(0, component.as_bytes()))).collect())
+        Self(components.map(|component| format!("{:0COMPONENT_DIGITS$x}", hash(0, component.as_bytes()))).collect())
     }
 
     /// Whether this is `parent`, or lies below it.
     pub fn is_within(&self, parent: &Self) -> bool {
         self.0.starts_with(&parent.0)
+    }
+
+    /// Whether this is one of `parents`, or lies below one.
+    pub fn is_within_any(&self, parents: &BTreeSet<Self>) -> bool {
+        let mut starts = (0..=self.0.len()).step_by(COMPONENT_DIGITS).filter_map(|end| self.0.get(..end));
+        starts.any(|start| parents.contains(&Self(start.to_owned())))
     }
 
     /// Returns the hashes as text.
@@ -119,11 +127,24 @@ impl Essentials {
         }
         let letters = name_words(base_name_str(&path)).fold(0, |sum, word| hash(sum, word.as_bytes()));
         self.files.entry(hashed).or_insert(EssentialFile { path: Some(path), version, letters, reason });
-        if self.files.len() > MAX_FILES + self.watched.len() {
-            let others = self.files.keys().filter(|path| !self.watched.contains(path));
-            self.cut = others.max_by_key(|path| path.rank()).cloned();
-            self.files.retain(|path, _| Some(path) != self.cut.as_ref());
+        if self.files.len() > 2 * MAX_FILES + self.watched.len() {
+            self.apply_limit();
         }
+    }
+
+    pub(super) fn apply_limit(&mut self) {
+        let mut others: Vec<&HashedPath> = self.files.keys().filter(|path| !self.watched.contains(path)).collect();
+        others.sort_unstable_by_key(|path| path.rank());
+        if let Some(cut) = others.get(MAX_FILES).copied().cloned() {
+            self.files.retain(|path, _| path.rank() < cut.rank() || self.watched.contains(path));
+            self.cut = Some(cut);
+        }
+    }
+
+    /// Returns a warning if files were left out.
+    pub fn skipped_check(&self) -> Option<SkippedCheck> {
+        let reason = || format!("only the {MAX_FILES} nearest to the top are watched");
+        self.cut.as_ref().map(|_| SkippedCheck::unwatched("some keys and settings", reason()))
     }
 
     fn has_room_for(&self, path: &HashedPath) -> bool {

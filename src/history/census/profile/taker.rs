@@ -173,6 +173,7 @@ impl ProfileTaker {
 
     /// Returns the profile.
     pub fn finish(mut self) -> Profile {
+        self.profile.essentials.apply_limit();
         self.profile.bare_links.retain(|ProfileLink { path, target }| {
             let has_files = |target: String| self.first_files.iter().any(|file| is_within(file, target.as_bytes()));
             self.first_files.len() <= FEW_FILES && !resolved(path, target).is_some_and(has_files)

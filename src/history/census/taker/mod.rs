@@ -7,24 +7,22 @@ use std::collections::{BTreeMap, HashMap};
 
 use veritar_core::{TableSizes, normalized};
 
-use super::database::{DatabaseSize, MAX_DATABASES, MAX_TABLES};
+use super::database::DatabaseSize;
 use super::fingerprint::Fingerprint;
 use super::items::{Census, Item, ItemKind};
 use super::names::{is_archive_name, is_database_name, is_spare_copy, may_hold_items, stable_file_name};
 use super::place::{Place, joined};
 use super::roles::{Role, is_volatile_database, is_volatile_file};
-use super::selection::{MAX_NAME_BYTES, Selection};
+use super::selection::{MAX_NAME_BYTES, Selections};
 use super::sketch::short_hash;
 use named::NamedPaths;
 use unreadable::UnreadableMember;
-
-const MAX_DIRECTORIES: usize = 256;
 
 /// The memory for [`CensusTaker::pending`].
 const MAX_PENDING_BYTES: usize = 4 << 20;
 
 /// The newest of several copies is known for this many names.
-const MAX_COPIES: usize = 1024;
+const MAX_COPIES: usize = 1 << 16;
 
 /// A small SQLite file is unimportant only in a backup that has at least this many.
 const MANY_FILES: usize = 5;
@@ -33,14 +31,11 @@ const MANY_FILES: usize = 5;
 #[derive(Debug, Default)]
 pub struct CensusTaker {
     place: Place,
-    /// The files that have not been added to `directories` yet, by the path of their directory. Naming a directory and
+    /// The files that have not been added to `items` yet, by the path of their directory. Naming a directory and
     /// its parents is too slow to repeat for each file.
     pending: HashMap<Vec<u8>, Item>,
     pending_bytes: usize,
-    directories: Selection<MAX_DIRECTORIES>,
-    periods: Selection<MAX_DIRECTORIES>,
-    databases: Selection<MAX_DATABASES>,
-    tables: Selection<MAX_TABLES>,
+    items: Selections,
     /// The time and the file name of the newest member for each name. An archive can hold the dumps of several days.
     copies: BTreeMap<String, (i64, String)>,
     /// The newest unreadable member for each name.
@@ -99,7 +94,8 @@ impl CensusTaker {
 
     fn begin_directory(&mut self, directory: &[u8]) -> &mut Item {
         if self.pending_bytes > MAX_PENDING_BYTES {
-            self.add_pending();
+            self.place.move_to(directory);
+            self.make_room();
         }
         self.pending_bytes += directory.len() + size_of::<(Vec<u8>, Item)>();
         self.place.move_to(directory);
@@ -173,12 +169,9 @@ impl CensusTaker {
             Some(newest) if *newest > age => return,
             Some(newest) => {
                 *newest = age;
-                self.directories.remove(&parent);
-                self.periods.remove(&parent);
-                self.databases.remove(&parent);
-                self.tables.remove(&parent);
+                self.items.remove(&parent);
             }
-            None if parent.len() > MAX_NAME_BYTES => return,
+            None if parent.len() > MAX_NAME_BYTES => {}
             None => self.copies.extend((self.copies.len() < MAX_COPIES).then(|| (parent.clone(), age))),
         }
 
@@ -196,34 +189,38 @@ impl CensusTaker {
                 self.small_files.push(path.clone());
             }
             item.is_minor |= is_foreign && item.kind == ItemKind::Database;
-            match item.kind {
-                ItemKind::Directory if name.is_empty() => {
-                    self.directories.add(&path, Item { kind: ItemKind::Archive, ..item })
-                }
-                ItemKind::Directory | ItemKind::Archive | ItemKind::File => self.directories.add(&path, item),
-                ItemKind::Database | ItemKind::Unread => self.databases.add(&path, item),
-                ItemKind::Table => self.tables.add(&path, item),
-            };
+            if name.is_empty() && item.kind == ItemKind::Directory {
+                item.kind = ItemKind::Archive;
+            }
+            self.items.add(&path, item);
         }
         for (name, item) in &inner.periods {
-            self.periods.add(&joined(&parent, name), *item);
+            self.items.add(&joined(&parent, name), *item);
         }
-        self.periods.cut_at(inner.period_cut.map(|cut| cut.below(&parent)));
-        self.directories.cut_at(inner.directory_cut.map(|cut| cut.below(&parent)));
-        self.databases.cut_at(inner.database_cut.map(|cut| cut.below(&parent)));
-        self.tables.cut_at(inner.table_cut.map(|cut| cut.below(&parent)));
+        self.items.add_gaps_below(&parent, inner);
         self.is_incremental |= inner.is_incremental;
+        if self.items.is_crowded() {
+            self.make_room();
+        }
     }
 
-    fn add_pending(&mut self) {
+    fn make_room(&mut self) {
+        let open_directory = self.place.name().to_owned();
+        self.add_pending(&open_directory);
+        self.items.make_room(&[&open_directory]);
+    }
+
+    fn add_pending(&mut self, open_directory: &str) {
         self.pending_bytes = 0;
         let in_order: BTreeMap<Vec<u8>, Item> =
             self.pending.drain().filter(|(_, files)| files.count.is_some()).collect();
         for (directory, files) in in_order {
             self.place.move_to(&directory);
+            // Each path can add hundreds of directories.
+            self.items.make_room(&[open_directory, self.place.name()]);
             if !files.is_volatile {
                 for (name, period) in self.place.periods() {
-                    self.periods.add(&name, Item { period: Some(period), ..files });
+                    self.items.add(&name, Item { period: Some(period), ..files });
                 }
             }
             for (name, _) in
@@ -232,7 +229,7 @@ impl CensusTaker {
                 // `git gc` packs thousands of files into one.
                 let count =
                     if name.strip_suffix("/objects").unwrap_or(name).ends_with(".git") { None } else { files.count };
-                if !self.directories.add(name, Item { count, ..files }) {
+                if !self.items.add(name, Item { count, ..files }) {
                     break;
                 }
             }
@@ -242,24 +239,9 @@ impl CensusTaker {
     /// Returns the census, and the size of the volatile content.
     pub fn finish(mut self) -> (Census, u64) {
         self.add_unreadable_items();
-        self.add_pending();
-        self.directories.add("", Item { count: Some(0), ..Item::default() });
-        let mut census = Census {
-            version: Census::VERSION,
-            directory_cut: self.directories.cut,
-            database_cut: self.databases.cut,
-            table_cut: self.tables.cut,
-            period_cut: self.periods.cut,
-            periods: self.periods.into_items().collect(),
-            items: self
-                .tables
-                .into_items()
-                .chain(self.directories.into_items())
-                .chain(self.databases.into_items())
-                .collect(),
-            is_incremental: self.is_incremental,
-            ..Census::default()
-        };
+        self.add_pending("");
+        self.items.add("", Item { count: Some(0), ..Item::default() });
+        let mut census = Census { is_incremental: self.is_incremental, ..self.items.into_census() };
         if self.small_files.len() < MANY_FILES {
             for name in &self.small_files {
                 census.items.entry(name.clone()).and_modify(|item| item.is_minor = false);

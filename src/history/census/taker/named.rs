@@ -9,15 +9,14 @@ use std::sync::Arc;
 use veritar_core::normalized;
 
 use super::{CensusTaker, split_path};
-use crate::census::items::{Census, Item, ItemKind, Naming, ancestors};
+use crate::census::gaps::ItemClass;
+use crate::census::items::{Census, Item, ItemKind, Naming};
 use crate::census::names::{stable_file_name, stable_name};
+use crate::census::paths::ancestors;
 use crate::census::place::{Place, joined};
 use crate::census::roles::is_volatile_file;
-use crate::census::selection::Selection;
+use crate::census::selection::Selections;
 use crate::census::sketch::short_hash;
-
-/// A census has items for at most this many named paths.
-const MAX_NAMED_PATHS: usize = 1024;
 
 /// The totals for a named directory.
 #[derive(Debug, Default)]
@@ -84,33 +83,35 @@ impl NamedPaths {
 
     /// Adds the items to the ordinary `census`.
     pub(super) fn add_to(mut self, census: &mut Census) {
-        let mut named = Selection::<MAX_NAMED_PATHS>::default();
-        let mut directories = Vec::new();
+        let mut named = Selections::default();
+        let mut directories = BTreeSet::new();
         for (path, totals) in &self.totals {
             let (name, item) = match totals.file_bytes {
                 Some(bytes) => file_item(&mut self.ordinary_place, path, bytes, census),
                 None => {
                     self.ordinary_place.move_to(path);
-                    directories.push(self.ordinary_place.name().to_owned());
+                    directories.insert(self.ordinary_place.name().to_owned());
                     let has_only_volatile = totals.stable.count.is_none() && totals.all.count.is_some();
                     let files =
                         if has_only_volatile { Item { is_volatile: true, ..totals.all } } else { totals.stable };
                     (self.ordinary_place.name().to_owned(), Item { count: Some(files.amount()), ..files })
                 }
             };
-            named.add(&name, item);
+            named.add_to(ItemClass::Named, &name, item);
         }
 
         let (shadowed, _) = self.shadowed.finish();
-        let is_below_named = |name: &str| ancestors(name).any(|parent| directories.iter().any(|named| named == parent));
+        let is_below_named = |name: &str| ancestors(name).any(|parent| directories.contains(parent));
         for (name, item) in shadowed.items.iter().filter(|(name, _)| is_below_named(name)) {
             census.items.entry(name.clone()).or_insert(Item { naming: Naming::Below, ..*item });
         }
-        let cuts = [named.cut, shadowed.directory_cut, shadowed.database_cut, shadowed.table_cut];
-        census.named_cut = cuts.into_iter().flatten().min();
+        let named = named.into_census();
+        for gaps in shadowed.gaps.into_values().chain(named.gaps.into_values()) {
+            census.add_gaps(ItemClass::Named, gaps);
+        }
         census.has_named_paths = true;
 
-        for (name, item) in named.into_items() {
+        for (name, item) in named.items {
             // An ordinary item knows more, such as the tables of a database, and earlier backups have the same one.
             let known = census.items.get(&name).filter(|known| known.kind != ItemKind::Directory || known.amount() > 0);
             census.items.insert(name, Item { naming: Naming::Path, ..known.copied().unwrap_or(item) });

@@ -241,8 +241,7 @@ impl ObjectUrl {
         })
     }
 
-    /// Starts a multipart upload. The object may grow to 280 GiB or to a tenth more than `expected_bytes`, whichever is
-    /// larger.
+    /// Starts a multipart upload. The object may grow larger than `expected_bytes`, which is 0 if the size is unknown.
     ///
     /// # Errors
     /// The store refused the upload, or did not answer.

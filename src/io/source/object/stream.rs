@@ -37,8 +37,11 @@ const RANGES_AHEAD: u64 = 4;
 /// Shorter distances are read instead of skipped, because starting a new request takes just as long.
 const MIN_JUMP_BYTES: u64 = 1 << 20;
 
-/// The maximum number of requests for one range. A response that ends early is resumed with a new request.
-const MAX_REQUESTS_PER_RANGE: usize = 10;
+/// A response that ends early is resumed, unless this many in a row have made no progress.
+const MAX_IDLE_REQUESTS: usize = 10;
+
+/// A response with fewer bytes is no progress, so that a server cannot draw a download out for ever.
+const MIN_PROGRESS_BYTES: u64 = 4 << 10;
 
 /// Yields the content of an object in chunks.
 pub(super) struct ObjectStream {
@@ -226,9 +229,18 @@ async fn receive(
     chunks: &Sender<io::Result<Bytes>>,
 ) -> io::Result<()> {
     let mut buffer = pool.buffer();
-    for _ in 0..MAX_REQUESTS_PER_RANGE {
+    let mut idle_requests = 0;
+    while idle_requests < MAX_IDLE_REQUESTS {
+        let progress_mark = range.start + MIN_PROGRESS_BYTES;
         let mut response = object.get(range.clone()).await?;
-        while let Some(bytes) = response.try_next().await.map_err(|error| broken_off(&error, range.start))? {
+        loop {
+            let bytes = match response.try_next().await {
+                Ok(Some(bytes)) => bytes,
+                Ok(None) => break,
+                // The client has used up its retries. A new request gets new ones.
+                Err(_) if range.start >= progress_mark && object.has_ranges => break,
+                Err(error) => return Err(broken_off(&error, range.start)),
+            };
             range.start += bytes.len() as u64;
             if range.start > range.end {
                 return Err(io::Error::other(
@@ -259,6 +271,7 @@ async fn receive(
         if !object.has_ranges {
             break;
         }
+        idle_requests = if range.start >= progress_mark { 0 } else { idle_requests + 1 };
         debug!("a response has ended early at byte {}, so the rest needs another request", range.start);
     }
     let missing = range.end - range.start;

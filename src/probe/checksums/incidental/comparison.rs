@@ -1,12 +1,13 @@
 //! Compares located lists with the files of the archive, and decides how serious each difference is.
 
-use std::collections::HashSet;
+use std::cell::OnceCell;
+use std::collections::{HashMap, HashSet};
 
-use veritar_core::{code, escaped_short, hex, to_usize};
+use veritar_core::{SkippedCheck, code, counted, escaped_short, hex, to_usize};
 
-use super::location::{LocatedList, digests};
-use super::times::TimeIndex;
+use super::location::{LocatedList, sha256_of};
 use crate::checksums::disk::{Disk, RestoredFile};
+use crate::checksums::index::FileSet;
 use crate::checksums::{ArchiveFiles, Faults, File, FileContent};
 
 /// What it means if a listed file is not found.
@@ -24,7 +25,7 @@ pub(super) enum Absence {
 
 impl Absence {
     pub(super) fn of(archive: &ArchiveFiles, is_incremental: bool) -> Self {
-        if archive.skipped() > 0 || archive.is_full() {
+        if archive.skipped() > 0 {
             Self::NotRecorded
         } else if is_incremental {
             Self::Incremental
@@ -37,74 +38,94 @@ impl Absence {
 /// Holds what is known about the whole archive while its lists are compared.
 pub(super) struct Comparison<'c, 'a> {
     disk: &'c Disk<'a>,
-    times: TimeIndex,
+    lists: &'c [LocatedList<'a>],
+    skipped: u64,
     absence: Absence,
-    are_most_files_listed: bool,
-    /// The offset of each reported file with the code of its fault, because several lists can name the same file.
-    reported: HashSet<(u64, &'static str)>,
+    are_most_files_listed: OnceCell<bool>,
+    /// The reported files by the code of their fault, because several lists can name the same file.
+    reported: HashMap<&'static str, FileSet>,
+}
+
+/// The number of some files, and the escaped path of the first.
+#[derive(Default)]
+struct Tally {
+    count: usize,
+    first: Option<String>,
+}
+
+impl Tally {
+    fn add(&mut self, file: &File) {
+        self.count = self.count.saturating_add(1);
+        self.first.get_or_insert_with(|| escaped_short(&file.path));
+    }
 }
 
 impl<'c, 'a> Comparison<'c, 'a> {
     pub(super) fn new(
         archive: &ArchiveFiles,
         disk: &'c Disk<'a>,
-        lists: &[LocatedList<'_>],
-        times: TimeIndex,
+        lists: &'c [LocatedList<'a>],
         absence: Absence,
     ) -> Self {
-        Self {
-            disk,
-            times,
-            absence,
-            are_most_files_listed: are_most_files_listed(lists, disk, archive.skipped(), absence),
-            reported: HashSet::new(),
-        }
+        let skipped = archive.skipped();
+        Self { disk, lists, skipped, absence, are_most_files_listed: OnceCell::new(), reported: HashMap::new() }
+    }
+
+    fn are_most_files_listed(&self) -> bool {
+        let decide = || are_most_files_listed(self.lists, self.disk, self.skipped, self.absence);
+        *self.are_most_files_listed.get_or_init(decide)
     }
 
     pub(super) fn compare(&mut self, list: &LocatedList<'_>, faults: &mut Faults) {
-        let mut not_found = Vec::new();
+        let (mut not_found, mut unhashed) = (Tally::default(), Tally::default());
         for listed in list.files() {
-            match self.disk.file(listed.path) {
-                Some(found) => self.compare_file(list, listed, found, faults),
-                None => not_found.push(listed.path),
+            match self.disk.file(&listed.path) {
+                Some(found) if sha256_of(&found.file).is_none() => unhashed.add(&listed),
+                Some(found) => self.compare_file(list, &listed, &found, faults),
+                None => not_found.add(&listed),
             }
         }
         self.report_not_found(list, &not_found, faults);
+        if let Some(first) = unhashed.first {
+            let check = format!("the checksums of {}, such as {first}", counted(unhashed.count, "listed file"));
+            let skipped = SkippedCheck::new(check, "sparse files are only hashed for a rule file with `[[checksums]]`");
+            faults.add_skipped(Some((list.path.to_vec(), Some(list.offset))), &skipped);
+        }
         for message in describe_unused_parts(list) {
             faults.add_not_compared(&list.path, list.offset, message);
         }
     }
 
-    fn compare_file(&mut self, list: &LocatedList<'_>, listed: File<'_>, found: RestoredFile<'_>, faults: &mut Faults) {
-        let Some((expected, actual)) = digests(listed, found) else { return };
+    fn compare_file(&mut self, list: &LocatedList<'_>, listed: &File, found: &RestoredFile<'_>, faults: &mut Faults) {
+        let Some((expected, actual)) = sha256_of(listed).zip(sha256_of(&found.file)) else { return };
         // `sha256sum * > SHA256SUMS` can list its own output, with the digest of a half-written file.
-        let is_list_itself = found.file.path == &*list.path;
+        let is_list_itself = found.file.path == *list.path;
         if expected == actual || is_list_itself {
             return;
         }
 
-        let is_damaged = self.are_most_files_listed && self.times.is_older(found.file.offset, list.offset);
+        let is_damaged = list.is_newer_than(&found.file) && self.are_most_files_listed();
         let (code, subject) = match is_damaged {
             true => (&code::CHECKSUM_MISMATCH, "the newer checksum list"),
             false => (&code::CHECKSUM_DIFFERS, "the checksum list"),
         };
-        if self.reported.insert((found.file.offset, code.id)) {
+        if self.reported.entry(code.id).or_default().insert(found.id) {
             let (actual, expected, name) = (hex(actual), hex(expected), escaped_short(&list.path));
             let message = format!("the SHA-256 is {actual}, but {subject} {name} states {expected}");
             faults.add(code, Some(found.member()), message);
         }
     }
 
-    fn report_not_found(&self, located: &LocatedList<'_>, not_found: &[&[u8]], faults: &mut Faults) {
-        let Some(first) = not_found.first() else { return };
+    fn report_not_found(&self, located: &LocatedList<'_>, not_found: &Tally, faults: &mut Faults) {
+        let Some(first) = &not_found.first else { return };
         let listed_count = located.list.files.len().saturating_add(located.list.absolute.len());
         // Earlier releases read the number of absent files from these words.
-        let subject = format!("{} of {listed_count} listed files, such as {},", not_found.len(), escaped_short(first));
+        let subject = format!("{} of {listed_count} listed files, such as {first},", not_found.count);
 
         let reason = match self.absence {
-            Absence::Unexplained if self.are_most_files_listed => {
+            Absence::Unexplained if self.are_most_files_listed() => {
                 let message = format!("{subject} are not in the archive");
-                faults.add_possibly_lost(&located.path, located.offset, not_found.len(), message);
+                faults.add_possibly_lost(&located.path, located.offset, not_found.count, message);
                 return;
             }
             Absence::Unexplained => "they were not found in the archive",
@@ -136,21 +157,23 @@ fn describe_unused_parts(located: &LocatedList<'_>) -> Vec<String> {
 /// files.
 fn are_most_files_listed(lists: &[LocatedList<'_>], disk: &Disk<'_>, skipped: u64, absence: Absence) -> bool {
     let list_paths: HashSet<&[u8]> = lists.iter().map(|list| &*list.path).collect();
-    let found = lists.iter().flat_map(LocatedList::files).filter_map(|listed| disk.file(listed.path));
-    let listed_paths: HashSet<&[u8]> = found.map(|found| found.file.path).collect();
+    let mut listed_files = FileSet::default();
+    for found in lists.iter().flat_map(LocatedList::files).filter_map(|listed| disk.file(&listed.path)) {
+        listed_files.insert(found.id);
+    }
 
     let mut listed = 0_usize;
     let mut unlisted = to_usize(skipped);
     if let Absence::Unselected(unselected) = absence {
-        let not_found = lists.iter().flat_map(LocatedList::files).filter(|listed| disk.file(listed.path).is_none());
+        let not_found = lists.iter().flat_map(LocatedList::files).filter(|listed| disk.file(&listed.path).is_none());
         listed = not_found.count().min(unselected);
         unlisted = unlisted.saturating_add(unselected.saturating_sub(listed));
     }
-    for RestoredFile { file, .. } in disk.below(b"") {
-        if !matches!(file.content, FileContent::Digests(_)) || list_paths.contains(file.path) {
+    for RestoredFile { file, id, .. } in disk.below(b"") {
+        if !matches!(file.content, FileContent::Digests(_)) || list_paths.contains(&*file.path) {
             continue;
         }
-        let count = if listed_paths.contains(file.path) { &mut listed } else { &mut unlisted };
+        let count = if listed_files.contains(id) { &mut listed } else { &mut unlisted };
         *count = count.saturating_add(1);
     }
     // An archive that has lost every listed file contains nothing but its lists.

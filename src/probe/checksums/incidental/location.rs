@@ -4,7 +4,7 @@ use std::borrow::Cow;
 
 use veritar_core::{ChecksumAlgorithm, normalized, parent_path};
 
-use crate::checksums::disk::{Disk, RestoredFile, joined};
+use crate::checksums::disk::{Disk, joined};
 use crate::checksums::relocation::{below, relocated};
 use crate::checksums::{ChecksumList, File, FileContent, FileTable};
 use crate::evidence::MemberEvidence;
@@ -18,6 +18,8 @@ pub(super) struct LocatedList<'l> {
     pub(super) path: Cow<'l, [u8]>,
     /// The offset of the member at `path`.
     pub(super) offset: u64,
+    /// The modification time of that member, if it was recorded.
+    modified: Option<i64>,
     /// The files that the list names with relative paths, and those with absolute paths.
     tables: [Cow<'l, FileTable>; 2],
 }
@@ -26,38 +28,36 @@ impl<'l> LocatedList<'l> {
     /// Returns `None` if a later member has replaced the list, as `tar --append` can do.
     pub(super) fn new(source: &'l MemberEvidence, list: &'l ChecksumList, disk: &Disk<'_>) -> Option<Self> {
         let path = normalized(&source.path);
-        let is_replaced = disk.at(&path).is_some_and(|last| last.file.offset > source.offset);
+        let last = disk.at(&path).map(|last| last.file);
+        let is_replaced = last.as_ref().is_some_and(|last| last.offset > source.offset);
         if is_replaced {
             return None;
         }
         let tables = [&list.files, &list.absolute].map(|files| located(Cow::Borrowed(files), &path, disk));
-        Some(Self { source, list, path, offset: source.offset, tables })
+        Some(Self { source, list, path, offset: source.offset, modified: last.map(|last| last.modified), tables })
     }
 
     /// Locates the list as it appears at `link`, which is a hard link to `source`. Snapshots by `rsync --link-dest`
     /// share their lists in this way, and each link describes the files of its own directory.
-    pub(super) fn for_link(
-        link: File<'l>,
-        source: &'l MemberEvidence,
-        list: &'l ChecksumList,
-        disk: &Disk<'_>,
-    ) -> Self {
+    pub(super) fn for_link(link: &File, source: &'l MemberEvidence, list: &'l ChecksumList, disk: &Disk<'_>) -> Self {
         let source_path = normalized(&source.path);
-        let mut files = FileTable::default();
-        for file in list.files.iter() {
-            let FileContent::Digests(digests) = file.content else { continue };
-            let path = match below(file.path, parent_path(&source_path)) {
-                Some(name) => Cow::Owned(joined(parent_path(link.path), name)),
-                None => Cow::Borrowed(file.path),
-            };
-            files.add(&path, file.size, 0, digests.iter());
-        }
+        let files = list.files.renamed(|path| match below(path, parent_path(&source_path)) {
+            Some(name) => Some(joined(parent_path(&link.path), name)),
+            None => Some(path.to_vec()),
+        });
 
-        let tables = [Cow::Owned(files), Cow::Borrowed(&list.absolute)].map(|files| located(files, link.path, disk));
-        Self { source, list, path: Cow::Borrowed(link.path), offset: link.offset, tables }
+        let tables = [Cow::Owned(files), Cow::Borrowed(&list.absolute)].map(|files| located(files, &link.path, disk));
+        let path = Cow::Owned(link.path.to_vec());
+        Self { source, list, path, offset: link.offset, modified: Some(link.modified), tables }
     }
 
-    pub(super) fn files(&self) -> impl Iterator<Item = File<'_>> {
+    /// Whether the list is known to be newer than `file`. Most tar formats store only whole seconds, and members from
+    /// the same second can have been written in either order.
+    pub(super) fn is_newer_than(&self, file: &File) -> bool {
+        self.modified.is_some_and(|modified| file.modified < modified)
+    }
+
+    pub(super) fn files(&self) -> impl Iterator<Item = File> {
         self.tables.iter().flat_map(|files| files.iter())
     }
 
@@ -72,10 +72,10 @@ impl<'l> LocatedList<'l> {
 /// If no file is where the list says, its files are searched in other directories. An unrelated file there may have the
 /// same name, so other paths need evidence: one of these files matches its digest, or the list is named after it.
 fn located<'l>(files: Cow<'l, FileTable>, list_path: &[u8], disk: &Disk<'_>) -> Cow<'l, FileTable> {
-    let is_confirmed = |listed: File<'_>| {
-        let pair = disk.file(listed.path).and_then(|found| digests(listed, found));
-        let is_sidecar = list_path.strip_prefix(listed.path).is_some_and(|suffix| suffix.starts_with(b"."));
-        pair.is_some_and(|(expected, actual)| is_sidecar || expected == actual)
+    let is_confirmed = |listed: File| {
+        let Some(found) = disk.file(&listed.path) else { return false };
+        let is_sidecar = list_path.strip_prefix(&*listed.path).is_some_and(|suffix| suffix.starts_with(b"."));
+        sha256_of(&listed).is_some_and(|expected| is_sidecar || Some(expected) == sha256_of(&found.file))
     };
     match relocated(list_path, &files, disk) {
         Some(relocated) if relocated.iter().any(is_confirmed) => Cow::Owned(relocated),
@@ -83,13 +83,8 @@ fn located<'l>(files: Cow<'l, FileTable>, list_path: &[u8], disk: &Disk<'_>) -> 
     }
 }
 
-/// Returns the expected and the actual SHA-256 of a listed file, if both are known.
-pub(super) fn digests<'f>(listed: File<'f>, found: RestoredFile<'f>) -> Option<(&'f [u8], &'f [u8])> {
-    sha256_of(listed).zip(sha256_of(found.file))
-}
-
-fn sha256_of(file: File<'_>) -> Option<&[u8]> {
-    let FileContent::Digests(digests) = file.content else { return None };
+pub(super) fn sha256_of(file: &File) -> Option<&[u8]> {
+    let FileContent::Digests(digests) = &file.content else { return None };
     let (_, digest) = digests.iter().find(|(algorithm, _)| *algorithm == ChecksumAlgorithm::Sha256)?;
     Some(digest)
 }

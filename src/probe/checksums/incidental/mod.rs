@@ -11,17 +11,15 @@
 
 mod comparison;
 mod location;
-mod times;
 
 use std::collections::HashMap;
 use std::sync::Arc;
 
-use veritar_core::code::{self, Severity};
-use veritar_core::{Entry, Limits, to_usize};
+use veritar_core::{Limits, SkippedCheck, counted, to_usize};
 
 use self::comparison::{Absence, Comparison};
 use self::location::LocatedList;
-use self::times::MemberTimes;
+use super::comparison::unreadable_spool;
 use super::{ArchiveFiles, ChecksumList, Disk, Faults};
 use crate::evidence::{ComparedFault, Evidence, MemberEvidence};
 use crate::kind::ProbeSettings;
@@ -40,7 +38,6 @@ const LIST_OVERHEAD_BYTES: usize = 1 << 10;
 pub struct IncidentalLists<T> {
     probe: Arc<ProbeSpec>,
     lists: Vec<(T, MemberEvidence)>,
-    times: MemberTimes,
     held_bytes: usize,
     max_bytes: usize,
     /// The number of lists that did not fit into `max_bytes`.
@@ -58,7 +55,6 @@ impl<T> IncidentalLists<T> {
         Self {
             probe: Arc::new(probe),
             lists: Vec::new(),
-            times: MemberTimes::default(),
             held_bytes: 0,
             max_bytes,
             omitted: 0,
@@ -70,13 +66,6 @@ impl<T> IncidentalLists<T> {
     /// Declares that the archive is incremental, so that it lacks the listed files that have not changed.
     pub fn set_incremental(&mut self) {
         self.is_incremental = true;
-    }
-
-    /// Records the modification time of a member that is a list, or that may be compared with one.
-    pub fn add_time(&mut self, entry: &Entry<'_>) {
-        if self.times.held_bytes() < self.max_bytes {
-            self.times.add(entry);
-        }
     }
 
     /// Returns the probe that reads the file at `path`, if that file is named like a list.
@@ -99,12 +88,14 @@ impl<T> IncidentalLists<T> {
     }
 
     /// Compares the lists for whose tags `is_incidental` returns true with the files of the archive.
-    pub fn compare(mut self, archive: &ArchiveFiles, is_incidental: impl Fn(&T) -> bool) -> Vec<ComparedFault> {
+    pub fn compare(self, archive: &ArchiveFiles, is_incidental: impl Fn(&T) -> bool) -> Vec<ComparedFault> {
         let mut faults = Faults::default();
         let mut omitted = self.omitted;
         if self.lists.iter().any(|(tag, _)| is_incidental(tag)) {
-            let times = std::mem::take(&mut self.times).into_index();
-            let disk = Disk::new(archive, &[]);
+            let Ok(disk) = Disk::new(archive, &[]) else {
+                faults.add_skipped(None, &skipped_lists("the checksum lists", "the archive has too many files"));
+                return faults.into_kept();
+            };
             let members = self.lists.iter().filter(|(tag, _)| is_incidental(tag)).map(|(_, member)| member);
             let mut lists: Vec<LocatedList<'_>> =
                 members.filter_map(|member| LocatedList::new(member, list_in(member)?, &disk)).collect();
@@ -116,20 +107,19 @@ impl<T> IncidentalLists<T> {
             } else {
                 Absence::of(archive, self.is_incremental)
             };
-            let mut comparison = Comparison::new(archive, &disk, &lists, times, absence);
+            let mut comparison = Comparison::new(archive, &disk, &lists, absence);
             for list in &lists {
                 comparison.compare(list, &mut faults);
             }
+            if disk.has_read_error() || lists.iter().any(|located| located.list.has_read_error()) {
+                return vec![unreadable_spool()];
+            }
         }
 
-        let mut faults = faults.into_kept();
         if omitted > 0 {
-            let message = format!("{omitted} checksum lists were not compared; raise --limit checksum-bytes=N");
-            let mut note = ComparedFault::new(&code::CHECKSUM_NOT_COMPARED, message);
-            note.fault.severity = Some(Severity::Info);
-            faults.push(note);
+            faults.add_skipped(None, &skipped_lists(&counted(omitted, "checksum list"), "too many files are listed"));
         }
-        faults
+        faults.into_kept()
     }
 
     /// Adds the lists that the archive stores as hard links. Returns how many of them exceed the memory limit.
@@ -140,15 +130,18 @@ impl<T> IncidentalLists<T> {
         lists: &mut Vec<LocatedList<'l>>,
         faults: &mut Faults,
     ) -> u64 {
+        if !disk.has_hard_links() {
+            return 0;
+        }
         let by_offset: HashMap<u64, &(T, MemberEvidence)> =
             self.lists.iter().map(|tagged| (tagged.1.offset, tagged)).collect();
         let mut held_bytes = self.held_bytes;
         let mut omitted = 0_u64;
-        for link in disk.below(b"").iter().filter(|found| is_named_like_list(found.file.path)) {
+        for link in disk.below(b"").filter(|found| is_named_like_list(&found.file.path)) {
             let Some(target_offset) = link.hard_link_target() else { continue };
             let Some((tag, source)) = by_offset.get(&target_offset) else {
                 let message = "the member is a hard link to a file that was not read as a checksum list".to_owned();
-                faults.add_not_compared(link.file.path, link.file.offset, message);
+                faults.add_not_compared(&link.file.path, link.file.offset, message);
                 continue;
             };
             if !is_incidental(tag) {
@@ -160,12 +153,16 @@ impl<T> IncidentalLists<T> {
                 continue;
             }
 
-            let located = LocatedList::for_link(link.file, source, list, disk);
+            let located = LocatedList::for_link(&link.file, source, list, disk);
             held_bytes = held_bytes.saturating_add(located.held_bytes()).saturating_add(LIST_OVERHEAD_BYTES);
             lists.push(located);
         }
         omitted
     }
+}
+
+fn skipped_lists(lists: &str, reason: &str) -> SkippedCheck {
+    SkippedCheck::new(format!("the comparison with {lists}"), reason).with_limit("checksum-bytes")
 }
 
 /// Whether a member is read as a checksum list, even if no rule asks for it.

@@ -57,3 +57,20 @@ fn a_broken_download_is_logged_and_is_no_damage() {
     let Some(shell) = with_server("def copyfile(self, source, out): out.write(source.read(700))") else { return };
     shell.fails(LIST, 4, &["debug: a download has broken off at byte 700", "broke off at byte 700"]);
 }
+
+#[test]
+fn a_download_that_makes_progress_is_resumed_any_number_of_times() {
+    let methods = "def send_head(self):
+        data = open('a.tar', 'rb').read()
+        if self.path != '/a.tar': return self.send_error(404)
+        first, last = map(int, self.headers.get('Range', f'bytes=0-{len(data) - 1}')[6:].split('-'))
+        self.send_response(206 if 'Range' in self.headers else 200)
+        self.send_header('Content-Range', f'bytes {first}-{last}/{len(data)}')
+        self.send_header('Content-Length', last + 1 - first)
+        self.send_header('Accept-Ranges', 'bytes')
+        self.end_headers()
+        if self.command == 'GET': self.wfile.write(data[first:last + 1][:20000])";
+    let Some(shell) = with_server(methods) else { return };
+    let digest = shell.ok("seq 60000 > ledger; tar -cf a.tar ledger; sha256sum ledger");
+    assert_eq!(shell.ok(&format!("{LIST} --format sha256sum")), digest);
+}

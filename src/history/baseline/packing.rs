@@ -1,0 +1,57 @@
+//! Compresses the items of a large baseline in its receipt. Most readers of a receipt never unpack them.
+
+use std::collections::BTreeMap;
+use std::io::{self, BufReader, BufWriter, Read as _};
+
+use base64::Engine as _;
+use base64::prelude::BASE64_STANDARD;
+use flate2::Compression;
+use flate2::bufread::GzDecoder;
+use flate2::write::GzEncoder;
+
+use super::comparison::Baseline;
+use super::tracked::Tracked;
+
+/// A baseline with more items is packed.
+const MAX_PLAIN_ITEMS: usize = 2560;
+
+/// This many lost items stay readable even then, so that an earlier release still keeps their last copies.
+const PLAIN_LOSSES: usize = 640;
+
+/// No baseline has as much text.
+const MAX_UNPACKED_BYTES: u64 = 256 << 20;
+
+impl Baseline {
+    /// Packs the items if there are many. [`Self::unpack`] must precede the next comparison.
+    pub(crate) fn pack(&mut self) {
+        for joined in &mut self.joined {
+            joined.pack();
+        }
+        if self.items.len() > MAX_PLAIN_ITEMS
+            && let Ok(packed) = compressed(&self.items)
+        {
+            self.packed_items = Some(BASE64_STANDARD.encode(packed));
+            let lost = self.losses.iter().filter_map(|loss| self.items.remove_entry(&loss.name));
+            self.items = lost.take(PLAIN_LOSSES).collect();
+        }
+    }
+
+    /// Restores the items of a baseline from a receipt.
+    ///
+    /// # Errors
+    /// The packed items are damaged.
+    pub fn unpack(&mut self) -> io::Result<()> {
+        if let Some(text) = self.packed_items.take() {
+            let packed = BASE64_STANDARD.decode(text).map_err(io::Error::other)?;
+            let json = GzDecoder::new(packed.as_slice()).take(MAX_UNPACKED_BYTES);
+            self.items = serde_json::from_reader(BufReader::new(json))?;
+        }
+        self.joined.iter_mut().try_for_each(Self::unpack)
+    }
+}
+
+fn compressed(items: &BTreeMap<String, Tracked>) -> io::Result<Vec<u8>> {
+    let mut out = BufWriter::new(GzEncoder::new(Vec::new(), Compression::default()));
+    serde_json::to_writer(&mut out, items)?;
+    out.into_inner()?.finish()
+}
