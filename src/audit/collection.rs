@@ -7,8 +7,9 @@ use std::io;
 use std::path::Path;
 use std::sync::Arc;
 
-use veritar_history::SeriesTables;
+use veritar_archive::FileName;
 use veritar_history::document::{ArchiveRecord, Overall, SecretOptions};
+use veritar_history::{SeriesTables, words_of};
 use veritar_io::{ArchivePath, is_in_cold_storage};
 use veritar_verify::{FoundArchives, StoredList};
 
@@ -22,7 +23,7 @@ use crate::ordinary::{AllSeries, ChainSearch, NewestChain, Series, dispensable_r
 use crate::packed::{PackedRecord, PackedRecords, summarize};
 use crate::policy::{prepared, raise_severities};
 use crate::receipts::{add_receipts, ended_and_deleted, ended_and_rejected, without_rejected, without_unrestorable};
-use crate::record::add_times;
+use crate::record::{add_times, is_other_file};
 use crate::rehearsals::Rehearsals;
 use crate::results::{GoneBackups, Results};
 
@@ -119,7 +120,20 @@ impl<'a> BackupCollection<'a> {
 
     /// Adds the record of the archive at this `position` among the found paths.
     pub fn add(&mut self, position: usize, record: ArchiveRecord) {
-        self.verified.insert(position, self.packed.pack(prepared(record)));
+        match self.found.paths.get(position).cloned() {
+            Some(path) if self.is_other_file(&path, &record) => {
+                self.found.add_other_file(&path);
+                self.observed.skipped.push(SkippedFile::at(&path));
+                self.observed.with_intact_layers.insert(path.name());
+            }
+            _ => {
+                self.verified.insert(position, self.packed.pack(prepared(record)));
+            }
+        }
+    }
+
+    fn is_other_file(&self, path: &ArchivePath, record: &ArchiveRecord) -> bool {
+        is_other_file(record) && self.found.is_unconfirmed(path)
     }
 
     /// Adds a record from a JSON report. If several reports cover an archive, the worst verdict is kept.
@@ -170,8 +184,8 @@ impl<'a> BackupCollection<'a> {
             let candidates = forgettable.keys().copied().collect();
             let dispensable =
                 dispensable_records(&records, &observed, &candidates, &options, &|index| packed.census(index));
-            let positions: Vec<usize> =
-                dispensable.iter().filter_map(|index| forgettable.get(index).copied()).collect();
+            let positions = dispensable.iter().filter_map(|index| forgettable.get(index));
+            let positions: Vec<usize> = positions.chain(&gone.other_files).copied().collect();
             packed.check_reads()?;
             results.tidy(&gone, &positions, named, &found);
         }
@@ -235,6 +249,10 @@ impl<'a> BackupCollection<'a> {
                     continue;
                 }
             };
+            if is_other_file(&record) && record.receipt.is_none() && !self.is_named(&record) {
+                gone.other_files.push(position);
+                continue;
+            }
             if backup.can_be_forgotten() {
                 forgettable.insert(records.len(), position);
             }
@@ -244,6 +262,12 @@ impl<'a> BackupCollection<'a> {
             records.push(sources.summary_of(ArchiveRecord { is_deleted: true, reused_path, ..record }));
         }
         Ok(forgettable)
+    }
+
+    /// Whether the user has named the file of a record, or its name says that it is a backup.
+    fn is_named(&self, record: &ArchiveRecord) -> bool {
+        self.named.iter().any(|named| named.name() == record.path())
+            || FileName::new(record.path().as_bytes()).promise().is_backup()
     }
 
     /// Finds the newest backup of each series in the named directories. A named archive stands alone.
@@ -262,6 +286,16 @@ impl<'a> BackupCollection<'a> {
             let details = records.as_slice();
             let all_series = AllSeries::new(&records, &self.observed, &self.options, &|index| details.census(index));
             let ChainSearch { mut chains, mut needed } = all_series.newest_chains();
+            // A series is only left out once all its files have turned out to be no backups.
+            let is_other = |position: &usize| self.is_other_file(&self.found.paths[*position], &records[*position]);
+            chains.retain(|chain| {
+                let Some(other) = chain.positions.last().filter(|position| is_other(position)) else { return true };
+                let words = words_of(&records[*other].source);
+                let series: Vec<usize> =
+                    (0..records.len()).filter(|index| words_of(&records[*index].source) == words).collect();
+                needed.extend(&series);
+                !series.iter().all(is_other)
+            });
             for (position, path) in self.found.paths.iter().enumerate() {
                 if self.named.contains(path) && !path.is_directory() {
                     needed.insert(position);

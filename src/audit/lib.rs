@@ -99,6 +99,7 @@ pub use part::is_named_like_cluster_backup;
 pub use policy::add_finding;
 pub use readiness::Readiness;
 pub use receipts::{SeriesMember, in_series, read_receipts};
+pub use record::is_other_file;
 pub use rehearsals::{Rehearsals, history_error, read_rehearsals};
 pub use render::{
     AuditTextOptions, RestoreStep, audit_document, audit_schema, write_audit, write_audit_with, write_audited_archives,

@@ -11,6 +11,8 @@ pub(crate) struct Observations {
     pub(crate) directories: Vec<String>,
     /// The files that were found but not verified. Each may be what a failed backup has left.
     pub(crate) skipped: Vec<SkippedFile>,
+    /// The paths of the skipped files whose layers were verified, and hold no backup in a known format.
+    pub(crate) with_intact_layers: BTreeSet<String>,
     /// The files that the user has excluded. They still exist, so no skipped file has replaced them.
     pub(crate) excluded: Vec<SkippedFile>,
     /// The paths of the archives that are symbolic links.

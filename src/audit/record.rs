@@ -4,7 +4,7 @@ use veritar_core::code::{self, Code, Severity};
 use veritar_core::{Location, escaped_short, to_u64};
 use veritar_history::cluster::{AuditedArchive as _, PartKind};
 use veritar_history::document::{ArchiveRecord, Finding};
-use veritar_history::{BackupFile, Facts};
+use veritar_history::{BackupFile, Facts, OtherFile};
 use veritar_steps::{flaws, severity_options};
 
 use crate::options::AuditOptions;
@@ -38,6 +38,11 @@ pub(crate) fn without_secret_names(mut record: ArchiveRecord) -> ArchiveRecord {
         profile.essentials.forget_names();
     }
     record
+}
+
+/// Whether a record is of intact layers around something that a search for backups skips.
+pub fn is_other_file(record: &ArchiveRecord) -> bool {
+    record.facts.as_ref().is_some_and(|facts| facts.other_file == Some(OtherFile::Intact))
 }
 
 /// Whether an earlier audit or a recorded digest shows that the archive was damaged after it had been written.

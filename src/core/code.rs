@@ -480,6 +480,10 @@ codes! {
         "the output of `openssl enc` is damaged",
         "The passphrase opens the start of the file, but a later part was changed or is missing.",
         "Copy the file again from its source, or use another backup.";
+    OPENSSL_PADDING = "openssl/padding", Advice, Info, Fail,
+        "zero padding after the output of `openssl enc`",
+        "Tapes store data in records of a fixed size, so the last record is filled up with zeros. A checksum inside shows that nothing is missing.",
+        "Use `veritar extract`, because `openssl enc -d` fails at the zeros.";
     AGE_SECRET_MISSING = "age/secret-missing", Unchecked, Error, Inconclusive,
         "a passphrase or identity is needed",
         "The file is encrypted with age, so nothing inside it was checked.",

@@ -77,7 +77,7 @@ pub use names::{
 };
 pub use openssl::{AesMode, DATA_KEY_SUFFIX, KeyDerivation, KeyDigest, OpensslOptions, data_key_name};
 pub use padding::{MAX_RECORD_BYTES, is_record_padding, is_usual_record_padding};
-pub use path::{base_name, base_name_str, parent_path, parent_path_str, split_path};
+pub use path::{base_name, base_name_str, inner_archive_splits, parent_path, parent_path_str, split_path};
 pub use secret::{ExpectedEncryption, KnownSecrets, Secret, SecretKind, SecretProvider, UsedSecret, before_secret};
 pub use skipped::{SkippedCheck, is_skipped_check};
 pub use tables::{TableSize, TableSizes};

@@ -24,6 +24,16 @@ pub fn base_name(path: &[u8]) -> &[u8] {
     split_path(path).1
 }
 
+/// Returns each way to read a path or pattern as `ARCHIVE!MEMBER`. A name can also contain `!` itself.
+pub fn inner_archive_splits(path: &[u8]) -> impl Iterator<Item = (&[u8], &[u8])> {
+    /// Callers split the second part again, so their work doubles with each mark.
+    const MAX_MARKS: usize = 8;
+
+    let marks = (1..path.len().saturating_sub(1)).filter(|position| path[*position] == b'!');
+    let count = if marks.clone().count() <= MAX_MARKS { MAX_MARKS } else { 0 };
+    marks.take(count).map(|mark| (&path[..mark], &path[mark + 1..]))
+}
+
 /// The same as [`parent_path`], for text.
 #[must_use]
 pub fn parent_path_str(path: &str) -> &str {

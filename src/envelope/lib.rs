@@ -138,3 +138,8 @@ pub use lzip::open_lzip;
 pub use openpgp::open_openpgp;
 pub use xz::open_xz;
 pub use zstd::open_zstd;
+
+/// Counts a passphrase for a message. A later one with a line break is only another reading of the same file.
+fn count_passphrase(count: usize, passphrase: &veritar_core::Secret) -> usize {
+    count.saturating_add(usize::from(count == 0 || !passphrase.reveal().contains(&b'\n')))
+}

@@ -47,13 +47,13 @@ pub use backup_time::{BackupTime, TimeSource};
 pub use baseline::{AcceptedLoss, Baseline, ItemChoices, Loss, Sighting};
 pub use census::{
     Census, CensusTaker, DatabaseSize, EssentialFile, Essentials, FileVersion, HashedPath, Item, ItemKind, Overlap,
-    Profile, ProfileDirectory, ProfileLink, ProfileTaker, Sample, SampledFile, Unreadable, is_volatile_database_path,
-    is_volatile_path, stable_path,
+    Profile, ProfileDirectory, ProfileLink, ProfileTaker, Sample, SampledFile, SharedDirectory, TopDirectory,
+    Unreadable, is_volatile_database_path, is_volatile_path, stable_path,
 };
 pub use facts::{
     AgeRule, ChainLink, DuplicityChain, Facts, FileHashes, INTERLOCK_CONFIG, InnerSnapshotArchive,
-    InnerSnapshotArchives, Listing, ListingReader, LossSigns, Packaging, PackagingLayer, RequiredFiles,
-    RequiredMatches, SnapshotArchive, suggests_data_loss,
+    InnerSnapshotArchives, Listing, ListingReader, LossSigns, OtherFile, Packaging, PackagingLayer, RequiredFiles,
+    RequiredMatches, SnapshotArchive, advice_for_required, suggests_data_loss,
 };
 pub use fields::Level;
 pub use level::{Absence, ArchivedFiles, DirectoryTime, MemberHashes, PathSample, looks_full};

@@ -3,7 +3,7 @@
 use std::collections::BTreeSet;
 use std::io::{self, Write};
 
-use veritar_core::{EntryKind, counted, hex};
+use veritar_core::{EntryKind, base_name, counted, hex};
 use veritar_verify::{ComparedMember, MatchingLine, Property};
 
 use crate::json;
@@ -35,6 +35,8 @@ pub struct FoundMember {
     pub decoded: Option<Box<DecodedNames>>,
     /// Whether the member was not hashed, so that its content cannot be compared.
     pub lacks_digest: bool,
+    /// Whether no earlier archive has the member. Its later versions may have other dates in their paths.
+    pub is_first: bool,
     /// The next intact archive of the same series, if that archive no longer has the member.
     pub removed_in: Option<String>,
 }
@@ -66,11 +68,16 @@ impl MemberChange {
     fn between(before: Option<&FoundMember>, now: &FoundMember) -> Self {
         let Some(previous) = before else { return Self::First };
         let (old, new) = (&previous.member, &now.member);
-        if old.path != new.path {
+        if now.is_first {
             return Self::First;
         }
 
-        if old.kind != new.kind || old.size != new.size || old.target != new.target {
+        // The target of a hard link has the same changing directory as its path.
+        let has_other_target = match new.kind {
+            EntryKind::Hardlink if old.path != new.path => base_name(&old.target) != base_name(&new.target),
+            _ => old.target != new.target,
+        };
+        if old.kind != new.kind || old.size != new.size || has_other_target {
             return Self::Changed;
         }
         if previous.lacks_digest || now.lacks_digest || (new.size > 0 && !(old.is_comparable() && new.is_comparable()))
@@ -142,6 +149,7 @@ pub fn write_found(out: &mut dyn TextWriter, found: &[FoundMember], archives: us
     let runs = rows.chunk_by(|row, next| is_unchanged(row) && is_unchanged(next) && row.0.removed_in.is_none());
     let folded =
         runs.flat_map(|run| run.chunks(if is_terminal && run.len() >= MIN_FOLDED_ROWS { run.len() } else { 1 }));
+    let mut shown_path = None;
     for run in folded {
         let Some(&(version, change, ref metadata)) = run.last() else { continue };
         if change == MemberChange::First {
@@ -151,6 +159,10 @@ pub fn write_found(out: &mut dyn TextWriter, found: &[FoundMember], archives: us
             layout.write_folded_row(out, run.len(), &version.archive)?;
         } else {
             write_version(out, &layout, version, change)?;
+        }
+        if shown_path.replace(&version.member.path) != Some(&version.member.path) && change != MemberChange::First {
+            write!(out, "           as ")?;
+            write_path(out, version)?;
         }
         for MetadataChange { property, old, new } in metadata {
             writeln!(out, "           {property} {old} -> {new}")?;

@@ -2,17 +2,19 @@
 //!
 //! Unlike in a rule file, a name without a slash matches in any directory, and a directory includes its content.
 
-use veritar_core::composed;
+use veritar_core::{composed, inner_archive_splits, normalized, unescaped};
 
 use crate::content_index::is_attribute_file;
 use crate::matcher::Matcher;
-use crate::pattern::{Pattern, Target};
+use crate::pattern::{Component, Pattern, Target};
 
 /// A pattern that must match a file with content.
 #[derive(Debug, Clone)]
 pub struct RequiredPattern {
     typed: String,
     pattern: Pattern,
+    /// Its readings as `ARCHIVE!MEMBER`.
+    inner: Vec<(Pattern, RequiredPattern)>,
 }
 
 impl RequiredPattern {
@@ -21,15 +23,21 @@ impl RequiredPattern {
     /// # Errors
     /// Returns a message if the pattern is invalid.
     pub fn new(typed: &str) -> Result<Self, String> {
-        let components: Vec<String> = typed.split('/').map(with_single_stars).collect();
-        let pattern = Pattern::parse(typed.to_owned()).or_else(|_| Pattern::parse(components.join("/")));
-        let pattern = pattern.map_err(|error| {
-            let help = error.help.map(|help| format!("; {help}")).unwrap_or_default();
-            format!("invalid pattern {typed:?}: {}{help}", error.message)
-        })?;
-        let is_name = !typed.trim_end_matches('/').contains('/');
-        let pattern = if is_name { pattern.at_any_depth() } else { pattern };
-        Ok(Self { typed: typed.to_owned(), pattern: pattern.with_descendants() })
+        let parse_parts = |(archive, member)| {
+            Some((parse(str::from_utf8(archive).ok()?).ok()?, Self::new(str::from_utf8(member).ok()?).ok()?))
+        };
+        let inner = inner_archive_splits(typed.as_bytes()).filter_map(parse_parts).collect();
+        Ok(Self { typed: typed.to_owned(), pattern: parse(typed)?.with_descendants(), inner })
+    }
+
+    /// Returns the rest of the pattern, if it names the inner archive at a normalised path.
+    pub fn inside(&self, path: &[u8]) -> Option<&Self> {
+        if self.inner.is_empty() {
+            return None;
+        }
+        let mut matcher = Matcher::from_patterns(self.inner.iter().map(|(archive, _)| archive.clone()).enumerate());
+        let (_, rest) = self.inner.get(*matching(&mut matcher, path).first()?)?;
+        Some(rest)
     }
 
     /// Returns the pattern as it was typed.
@@ -43,6 +51,30 @@ impl RequiredPattern {
     }
 }
 
+/// Parses a glob, which may also be a path as `veritar list` prints it.
+fn parse(typed: &str) -> Result<Pattern, String> {
+    let components: Vec<String> = typed.split('/').map(with_single_stars).collect();
+    let printed = if typed.contains(['\\', '[', '{']) { unescaped(typed.as_bytes()) } else { None };
+    let mut pattern = match Pattern::parse(typed.to_owned()).or_else(|_| Pattern::parse(components.join("/"))) {
+        Ok(pattern) => pattern,
+        Err(_) if printed.is_some() && (typed.contains('\\') || typed.contains(']')) && !typed.contains('*') => {
+            Pattern { text: typed.to_owned(), alternatives: Vec::new(), at_top: Vec::new() }
+        }
+        Err(error) => {
+            let help = error.help.map(|help| format!("; {help}")).unwrap_or_default();
+            return Err(format!("invalid pattern {typed:?}: {}{help}", error.message));
+        }
+    };
+    if let Some(path) = printed {
+        let path = composed(&normalized(&path)).into_owned();
+        pattern
+            .alternatives
+            .push(path.split(|byte| *byte == b'/').map(|name| Component::Literal(name.into())).collect());
+    }
+    let is_name = !typed.trim_end_matches('/').contains('/');
+    Ok(if is_name { pattern.at_any_depth() } else { pattern })
+}
+
 /// Options accept `a**` for `a*`, which a rule file refuses.
 fn with_single_stars(component: &str) -> String {
     let mut text = component.to_owned();
@@ -53,24 +85,43 @@ fn with_single_stars(component: &str) -> String {
 }
 
 /// Matches paths against several required patterns at once.
-pub struct RequiredMatcher(Matcher);
+pub struct RequiredMatcher {
+    files: Matcher,
+    archives: Option<Matcher>,
+}
 
 impl RequiredMatcher {
     /// Prepares to match `patterns`.
     pub fn new(patterns: &[RequiredPattern]) -> Self {
-        Self(Matcher::from_patterns(patterns.iter().map(|required| required.pattern.clone()).enumerate()))
+        let mut archives = Vec::new();
+        for (index, required) in patterns.iter().enumerate() {
+            archives.extend(required.inner.iter().map(|(archive, _)| (index, archive.clone())));
+        }
+        Self {
+            files: Matcher::from_patterns(patterns.iter().map(|required| required.pattern.clone()).enumerate()),
+            archives: (!archives.is_empty()).then(|| Matcher::from_patterns(archives.into_iter())),
+        }
     }
 
     /// Returns the indexes of the patterns that match a normalised path.
     pub fn matches(&mut self, path: &[u8]) -> Vec<usize> {
-        let mut indexes = Vec::new();
-        for matched in self.0.matches(&composed(path)).patterns {
-            if let Target::Rule(index) = matched.target
-                && indexes.last() != Some(&index)
-            {
-                indexes.push(index);
-            }
-        }
-        indexes
+        matching(&mut self.files, path)
     }
+
+    /// Returns the indexes of the patterns that name the inner archive at a normalised path.
+    pub fn matches_of_archive(&mut self, path: &[u8]) -> Vec<usize> {
+        self.archives.as_mut().map(|archives| matching(archives, path)).unwrap_or_default()
+    }
+}
+
+fn matching(matcher: &mut Matcher, path: &[u8]) -> Vec<usize> {
+    let mut indexes = Vec::new();
+    for matched in matcher.matches(&composed(path)).patterns {
+        if let Target::Rule(index) = matched.target
+            && indexes.last() != Some(&index)
+        {
+            indexes.push(index);
+        }
+    }
+    indexes
 }

@@ -84,6 +84,7 @@ impl ReadArchive {
         let restored = verified.facts.restore_duplicity(verified.survey.as_deref_mut());
         let mut structure =
             verified.facts.take_structure(packaging, &verified.inventory, &self.read_outcome.findings, is_complete);
+        structure.other_file = self.read_outcome.other_file();
         if structure.link == ChainLink::Incremental
             && let Some(evaluator) = &mut verified.evaluator
         {

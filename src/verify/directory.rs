@@ -25,7 +25,7 @@ use crate::error::Error;
 use crate::members::MemberDigest;
 use crate::objects::pack_objects;
 use crate::records::{self, FolderChecksums};
-use crate::search::{Exclusions, FileKind, kind_of};
+use crate::search::{Exclusions, may_be_backup};
 use crate::settle::ComparedRecords;
 use crate::sidecars::compare_file;
 
@@ -58,7 +58,7 @@ impl PackedDirectory {
         {
             let is_separate_backup = |child: &&Child| {
                 let is_unrelated_file = !child.is_directory && !directory.has_part(&child.name);
-                is_unrelated_file && kind_of(&child.path).is_ok_and(|kind| kind == FileKind::Backup)
+                is_unrelated_file && may_be_backup(&child.path)
             };
             let separate_backups = children.iter().filter(is_separate_backup).map(|child| child.path.clone()).collect();
             let has_records = has_records(&children);

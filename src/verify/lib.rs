@@ -115,7 +115,9 @@ pub use compare::{
     is_jsonl, is_other_listing, is_reformatted_listing, read_jsonl, read_jsonl_of_several,
 };
 pub use content::ContentCounts;
-pub use deep_search::{DeepResults, DeepSearch, Hit, MatchingLine, MemberBounds, Query, WantedDigest};
+pub use deep_search::{
+    DeepResults, DeepSearch, Hit, InnerListing, MatchingLine, MemberBounds, Query, WantedDigest, WantedDigests,
+};
 pub use digest::{
     ArchiveDigests, ArchiveHasher, ContentHasher, DigestHasher, Digests, HashAlgorithms, HashedContent,
     HashingPanicked, LegacyAlgorithms, LegacyDigests, LegacyMemberHasher, MemberHasher,
@@ -131,7 +133,8 @@ pub use extract::{Salvage, SalvageRequest, Salvaged, SalvagedNames, extract_salv
 pub use inspection::{Inspection, Reliance, inspect};
 pub use member_content::{Member, read_members};
 pub use member_list::{
-    LIST_FORMAT, ListTarget, ListedFile, MemberTally, NameFilter, PendingList, StoredList, StoredMember,
+    LIST_FORMAT, ListTarget, ListedFile, MemberTally, NameFilter, PendingList, SpooledMember, SpooledMembers,
+    StoredList, StoredMember,
 };
 pub use members::{MemberDigest, MemberDigester, member_digests};
 pub use nested::OuterArchive;

@@ -13,6 +13,7 @@ use veritar_core::{
     ArchiveCondition, Depth, ExpectedEncryption, Finding, Location, Secret, SuffixRole, last_suffix_role,
 };
 use veritar_envelope::{Format, Integrity, LayerReport, discard_untrusted, is_complete};
+use veritar_history::OtherFile;
 use veritar_rule::{ArchiveFacts, EndMarker};
 
 use crate::compare::{Comparison, Record};
@@ -41,11 +42,14 @@ impl<T> Unsettled<T> {
             outcome.findings.clear();
             return Settled { outcome, value: None };
         }
+        let is_zip = outcome.summary.is_some_and(|summary| summary.format == Format::Zip);
+        check_openssl_padding(&mut outcome.layers, is_zip);
         let passed_authentication = discard_untrusted(&mut outcome.layers, &mut outcome.findings);
         raise_failure_marks(&mut outcome.layers);
         outcome.is_forged = !passed_authentication;
         if outcome.is_forged {
             outcome.summary = None;
+            outcome.other_content = None;
         }
         // If salvaging gave up at a limit, a second read has looked for damage. Its findings are added only now,
         // because `discard_untrusted` would have dropped a truncation as a mere consequence of that limit.
@@ -106,6 +110,34 @@ fn raise_failure_marks(layers: &mut [LayerReport]) {
             finding.severity = Severity::Error;
         }
     }
+}
+
+/// `openssl enc` has no checksum, so zeros at its end only count as padding if one inside shows that nothing is lost.
+fn check_openssl_padding(layers: &mut [LayerReport], mut has_inner_checksum: bool) {
+    for layer in layers.iter_mut().rev() {
+        if !has_inner_checksum
+            && let Some(padding) = layer.findings.iter_mut().find(|finding| finding.code == &code::OPENSSL_PADDING)
+        {
+            let message =
+                "the encrypted data ends with a run of zeros, and no checksum shows that they are only padding";
+            *padding = Finding::new(&code::OPENSSL_DAMAGED, padding.location.clone(), message);
+            layer.integrity = Integrity::Failed;
+        }
+        has_inner_checksum |= layer.integrity == Integrity::Verified;
+    }
+}
+
+pub(crate) fn is_about_trailing_data(finding: &Finding) -> bool {
+    [&code::GZIP_TRAILING, &code::COMPRESSED_TRAILING, &code::OPENPGP_TRAILING].contains(&finding.code)
+}
+
+/// Layers around content that a search for backups skips.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(crate) enum OtherContent {
+    /// The name has the suffix of a layer.
+    WholeFile,
+    /// The file may have a format that continues after the layers.
+    StartOfFile,
 }
 
 /// The result of reading an archive, without anything that cannot be trusted.
@@ -171,6 +203,7 @@ pub struct ReadOutcome {
     /// The digests of the archive file.
     pub digests: Digests,
     pub(crate) is_forged: bool,
+    pub(crate) other_content: Option<OtherContent>,
     /// Whether the input was a directory that was packed for reading.
     pub(crate) is_directory: bool,
     /// Whether a signature by a given certificate is required.
@@ -291,6 +324,19 @@ impl ReadOutcome {
     #[must_use]
     pub fn condition(&self) -> ArchiveCondition {
         ArchiveCondition::of(self.all_findings())
+    }
+
+    /// Returns the state of the layers, if they hold something that a search for backups skips.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn other_file(&self) -> Option<OtherFile> {
+        let may_continue = self.other_content? == OtherContent::StartOfFile;
+        let is_fault = |finding: &Finding| {
+            finding.severity == Severity::Error && !(may_continue && is_about_trailing_data(finding))
+        };
+        let is_faulty = self.layers.iter().flat_map(|layer| &layer.findings).any(is_fault)
+            || self.findings.iter().any(|finding| finding.code == &code::SOURCE_DIGEST);
+        Some(if is_faulty { OtherFile::Faulty } else { OtherFile::Intact })
     }
 
     /// Whether a layer or the container has a checksum that reveals any changed byte.

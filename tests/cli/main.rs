@@ -49,3 +49,4 @@ mod suffixes;
 mod terminal;
 mod trust;
 mod unlock_swarm;
+mod wrappers;

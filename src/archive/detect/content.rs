@@ -88,7 +88,8 @@ pub enum ContentKind {
 /// member, it is reported as [`ContentKind::Ordinary`].
 pub fn classify(name: FileName<'_>, head: &[u8], origin: ContentOrigin) -> ContentKind {
     let head = head.get(..HEAD_BYTES).unwrap_or(head);
-    let has_plain_name = matches!(name.promise(), ExpectedContent::Nothing | ExpectedContent::Document);
+    let has_plain_name =
+        matches!(name.promise(), ExpectedContent::Nothing | ExpectedContent::Data | ExpectedContent::Document);
 
     if head.is_empty() {
         return ContentKind::Empty;
@@ -114,6 +115,14 @@ pub fn classify(name: FileName<'_>, head: &[u8], origin: ContentOrigin) -> Conte
 /// Classifies content that is not a layer, an archive, a database or SQL. It only examines `head` as far as needed.
 fn classify_unrecognised(name: FileName<'_>, head: &[u8], origin: ContentOrigin, has_plain_name: bool) -> ContentKind {
     match origin {
+        ContentOrigin::Member if has_plain_name && is_unsupported_backup(head) => ContentKind::Unsupported,
+        // A message is only recognised as a whole.
+        ContentOrigin::Found if name.promise() == ExpectedContent::Data && !head.starts_with(b"PK") => {
+            match other_content(name, head.get(..BLOCK_BYTES).unwrap_or(head)) {
+                ContentKind::ErrorMessage if !MESSAGE_BYTES.contains(&head.len()) => ContentKind::Ordinary,
+                kind => kind,
+            }
+        }
         ContentOrigin::Member if has_plain_name => ContentKind::Ordinary,
         // Countless formats of documents and packages are zip files.
         ContentOrigin::Found if head.starts_with(b"PK") && name.is_unrelated() => ContentKind::Ordinary,
@@ -122,6 +131,17 @@ fn classify_unrecognised(name: FileName<'_>, head: &[u8], origin: ContentOrigin,
         ContentOrigin::Found if has_plain_name => other_content(name, head.get(..BLOCK_BYTES).unwrap_or(head)),
         _ => other_content(name, head),
     }
+}
+
+/// Recognises the unsupported formats that hold backups under any name: dumps of MongoDB, 7z, rar and lzop.
+fn is_unsupported_backup(head: &[u8]) -> bool {
+    matches!(
+        head,
+        [0x6D, 0xE2, 0x99, 0x81, _, _, _, 0, ..]
+            | [b'7', b'z', 0xBC, 0xAF, 0x27, 0x1C, ..]
+            | [b'R', b'a', b'r', b'!', 0x1A, 0x07, ..]
+            | [0x89, b'L', b'Z', b'O', 0, b'\r', b'\n', ..]
+    )
 }
 
 /// Recognises compression and encryption. A short magic can occur by chance, so the name has to confirm it.

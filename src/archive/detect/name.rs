@@ -24,6 +24,8 @@ pub enum ExpectedContent {
     Database,
     /// Possibly a backup: `settings.bak`, `nightly-backup`, or the content of `nightly.gz`.
     Hint,
+    /// The content of layers whose name says what they hold, such as that of `people.ldif.gz`.
+    Data,
     /// A document or package. It is not a backup, even if it has the format of an archive.
     Document,
     /// The name says nothing.
@@ -41,6 +43,13 @@ const DOCUMENT_SUFFIXES: &[&str] = &[
     "docx", "xlsx", "pptx", "odt", "ods", "odp", "epub", "jar", "war", "ear", "apk", "whl", "nupkg", "deb", "rpm",
     "yml", "yaml", "sh", "md", "txt",
 ];
+
+/// The suffixes of the lists and reports that backup programs write. These may be empty, or begin with an error.
+const REPORT_SUFFIXES: &[&str] =
+    &["err", "error", "errors", "files", "list", "lst", "new", "obsolete", "out", "skipped", "stderr", "stdout"];
+
+/// The words that name a log of the system.
+const LOG_WORDS: &[&str] = &["btmp", "dmesg", "log", "logs", "maillog", "mainlog", "messages", "syslog", "wtmp"];
 
 /// The last component of a path, together with the content that it promises.
 #[derive(Debug, Clone, Copy)]
@@ -73,15 +82,20 @@ impl<'a> FileName<'a> {
     /// Returns the same name, but with a promise that describes the content after decompression and decryption.
     #[must_use]
     pub fn inside_layers(self) -> Self {
-        if self.promise != ExpectedContent::Wrapped {
+        let is_encoded = self.promise == ExpectedContent::Hint && self.name.ends_with(b".enc");
+        if self.promise != ExpectedContent::Wrapped && !is_encoded {
             return self;
         }
         let stem = without_layer_suffixes(self.name);
         let promise = match promise_of_plain_name(stem) {
             // The file has content, so `site.tar.asc` is no signature.
             _ if promise_in_rare_layer(stem).is_some() => ExpectedContent::Archive,
-            // `nightly.gz` may hold anything, but `orders.csv.gz` and `syslog.2.gz` say what they hold.
-            ExpectedContent::Nothing if split_suffix(stem).is_none() && !is_log(stem) => ExpectedContent::Hint,
+            ExpectedContent::Nothing if self.is_log() || self.has_inner_suffix(REPORT_SUFFIXES) => {
+                ExpectedContent::Nothing
+            }
+            // `nightly.gz` may hold anything, but `orders.csv.gz` and `changelog.gz` say what they hold.
+            ExpectedContent::Nothing if split_suffix(stem).is_none() && !contains(stem, "log") => ExpectedContent::Hint,
+            ExpectedContent::Nothing => ExpectedContent::Data,
             promise => promise,
         };
         Self { promise, ..self }
@@ -101,6 +115,12 @@ impl<'a> FileName<'a> {
     pub fn has_layer_suffix(self) -> bool {
         let role = split_suffix(without_rotation(self.name)).and_then(|(_, suffix)| role_of(suffix));
         role.is_some_and(|role| role.is_layer() || role.is_archive())
+    }
+
+    /// Whether the last word before any numbers and layers names a log, as in `syslog.2.gz` or `access_log-1221.xz`.
+    pub fn is_log(self) -> bool {
+        let mut words = without_layer_suffixes(self.name).rsplit(|byte| !byte.is_ascii_alphabetic());
+        words.find(|word| !word.is_empty()).is_some_and(|word| is_one_of(word, LOG_WORDS))
     }
 
     /// Whether the name is that of a zip archive, with or without layers: `site.zip`, `site.zip.gpg`.
@@ -138,7 +158,9 @@ impl<'a> FileName<'a> {
 
     /// Whether the name has a suffix and says nothing about backups, like `icons.dat`.
     pub(super) fn is_unrelated(self) -> bool {
-        self.promise == ExpectedContent::Nothing && split_suffix(self.name).is_some() && !mentions_backup(self.name)
+        matches!(self.promise, ExpectedContent::Nothing | ExpectedContent::Data)
+            && split_suffix(self.name).is_some()
+            && !mentions_backup(self.name)
     }
 
     /// Whether `text` is a path that ends with this name. `curl` uploads the path instead of the file if the user
@@ -233,10 +255,6 @@ fn split_suffix(name: &[u8]) -> Option<(&[u8], &[u8])> {
 fn is_one_of(suffix: &[u8], known: &[&str]) -> bool {
     // Most members are tested against a list. Comparing the lengths first avoids nearly all calls.
     known.iter().any(|known| known.len() == suffix.len() && suffix.eq_ignore_ascii_case(known.as_bytes()))
-}
-
-fn is_log(name: &[u8]) -> bool {
-    contains(name, "log") || name.starts_with(b"messages")
 }
 
 fn mentions_backup(name: &[u8]) -> bool {

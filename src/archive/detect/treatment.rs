@@ -38,7 +38,9 @@ pub enum Treatment {
 /// Decides how to treat content of `kind`. `promise` is the content that its name leads a user to expect.
 pub fn treatment(kind: ContentKind, promise: ExpectedContent, origin: ContentOrigin) -> Treatment {
     use ContentKind as Kind;
-    use ExpectedContent::{Archive, Database, Document, Dump, Hint, Sql, Wrapped, WrappedDump, WrappedPossibleDump};
+    use ExpectedContent::{
+        Archive, Data, Database, Document, Dump, Hint, Sql, Wrapped, WrappedDump, WrappedPossibleDump,
+    };
     use Treatment::{CannotCheck, Check, Fail, Note, Skip, Warn};
 
     // Each row gives the treatment for a named file, for a file that a search found, and for a member.
@@ -75,7 +77,7 @@ pub fn treatment(kind: ContentKind, promise: ExpectedContent, origin: ContentOri
         (Kind::Empty | Kind::ShortText, Sql) => (Fail, Warn, Warn),
         (Kind::Empty, Database) => (Fail, Fail, Note),
         (Kind::Mangled, Sql) => (Fail, Fail, Skip),
-        (Kind::Empty | Kind::Zeros, Hint) => (Fail, Fail, Skip),
+        (Kind::Empty | Kind::Zeros, Hint) | (Kind::Empty | Kind::ErrorMessage, Data) => (Fail, Fail, Skip),
         (Kind::Empty | Kind::Zeros | Kind::ErrorMessage | Kind::Mangled, _) => (Fail, Skip, Skip),
 
         (Kind::Unsupported, Document) => (CannotCheck, Skip, Skip),

@@ -18,6 +18,9 @@ use super::header::{BLOCK_BYTES, RawHeader};
 /// These readers misread the V7 format, in which a link never has a payload.
 pub(super) const V7_LINK_READERS: &str = "expect payload after a hard link of V7";
 
+/// Later formats allow such a payload, so a member that these readers miss is hidden from real programs.
+pub(super) const LINK_READERS: &str = "expect payload after a hard link";
+
 /// How other readers see a part of the archive.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Differential {

@@ -8,7 +8,7 @@ use std::ops::Deref;
 use veritar_core::{Entry, EntryKind, Limits, Timestamp, to_u64};
 
 use super::anomaly::AnomalyKind;
-use super::differential::{AlternateSize, V7_LINK_READERS};
+use super::differential::{AlternateSize, LINK_READERS, V7_LINK_READERS};
 use super::extension::{Extensions, Overrides, TextOverride};
 use super::header::{Dialect, RawHeader};
 use super::misplaced::{self, MisplacedField};
@@ -86,9 +86,10 @@ pub(super) fn payload_layout(
             }
             0
         }
-        EntryKind::Hardlink if size > 0 && overrides.size.is_none() && header.dialect() == Dialect::V7 => {
+        EntryKind::Hardlink if size > 0 && overrides.size.is_none() => {
             report(AnomalyKind::OldLinkWithSize(size));
-            alternate = Some(AlternateSize { bytes: size, readers: V7_LINK_READERS, is_known: false });
+            let readers = if header.dialect() == Dialect::V7 { V7_LINK_READERS } else { LINK_READERS };
+            alternate = Some(AlternateSize { bytes: size, readers, is_known: false });
             0
         }
         EntryKind::Hardlink | EntryKind::Symlink | EntryKind::Character | EntryKind::Block | EntryKind::Fifo => {

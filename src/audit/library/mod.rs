@@ -59,7 +59,7 @@ fn audit_locations(
     secrets: &mut dyn SecretProvider,
 ) -> Result<Audit, Error> {
     let (verifying, auditing) = options.resolve();
-    let found = FoundArchives::new(Exclusions::default(), &verifying.rules).at(named);
+    let found = FoundArchives::new(Exclusions::default(), &verifying.rules).checking_all_layers().at(named);
     let mut collection = BackupCollection::new(named, found, auditing);
     let held_lists = collection.held_lists();
     let checksums = Arc::default();

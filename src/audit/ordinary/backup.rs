@@ -190,7 +190,7 @@ impl Backup {
     fn new(member: &Member<'_>, extent: Extent, is_unread: bool) -> Self {
         let file = member.file;
         let (path, record) = (file.path(), file.record());
-        let condition = match is_unread {
+        let condition = match is_unread && record.is_none() {
             true => Condition::Unchecked(Problem::unchecked("veritar cannot read its format")),
             false if extent == Extent::Incremental && record.is_some_and(has_only_directories) => Condition::Intact,
             false if record.is_some_and(is_empty_increment) => Condition::Intact,

@@ -12,7 +12,7 @@ use veritar_history::{Census, Loss, words_of};
 
 use super::backup::{self, Backup};
 use super::grouping::{self, Group};
-use super::{contents, trends};
+use super::{contents, series_details, trends};
 use crate::losses::{self, Censuses};
 use crate::observations::Observations;
 use crate::options::AuditOptions;
@@ -102,6 +102,8 @@ fn dispensable_in(
     }
 
     let choices = options.items.for_series(|name| group.is_meant_by(name));
+    let top = series_details::top_directory(&intact, censuses);
+    let censuses = &|index| Some(top.stable_census(censuses(index)?));
     let losses_without = |left_out: &BTreeSet<usize>| {
         let kept = intact.iter().filter_map(|backup| Some((backup.record?, backup.start())));
         let kept: Vec<_> = kept.filter(|(index, _)| !left_out.contains(index)).collect();

@@ -249,10 +249,14 @@ pub(super) fn group<'a>(
         let kinds: BTreeSet<_> = files.iter().map(kind).collect();
         files.extend(others.extract_if(.., |file| kinds.contains(&kind(file))));
     }
-    others.retain(|file| unread::may_be_backup(file.path()));
+    others
+        .retain(|file| unread::may_be_backup(file.path()) || unread::is_stated_export(file.path(), observed, options));
 
     let mut groups = groups_of(&files, &replaced, options);
     groups.retain(|group| group.members.iter().any(|member| is_backup(&member.file)));
+    for group in &mut groups {
+        group.is_unread = unread::has_only_layers(group, observed);
+    }
     let mut unread = groups_of(&others, &replaced, options);
     // A pattern such as `shop-*` also matches the sidecar files of its archives.
     let tables: BTreeSet<&String> = groups.iter().filter_map(|group| Some(&group.table?.name)).collect();

@@ -77,7 +77,7 @@ impl Series {
     fn loss_without_steps(&self, records: &[ArchiveRecord], options: &AuditOptions) -> Option<String> {
         if let Some(backup) = self.existing().rfind(|backup| !backup.bad_members.is_empty()) {
             let record = backup.record.and_then(|index| records.get(index));
-            let lacks_rules = record.is_some_and(|record| record.has_problem(&veritar_core::code::RULES_NONE));
+            let lacks_rules = record.is_some_and(|record| record.has_problem(&code::RULES_NONE));
             let errors =
                 record.map_or(0, |record| record.count_findings(Severity::Error)).saturating_sub(lacks_rules.into());
             let members = match backup.bad_members.as_slice() {

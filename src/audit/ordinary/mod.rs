@@ -30,6 +30,7 @@ mod last_resort;
 mod mounts;
 mod newest;
 mod runs;
+mod series_details;
 mod steps;
 mod trends;
 mod unread;
@@ -392,6 +393,9 @@ impl<'a> AllSeries<'a> {
                 }
                 None => match checks::check_series(group, *sign, self.records, self.observed, options, details) {
                     Some(series) if group.is_unread && series.verdict == Readiness::Ready => {
+                        let failures =
+                            series.findings.iter().filter(|finding| *finding.code == code::AUDIT_OLDER_DAMAGED);
+                        audit.warnings.extend(failures.map(|finding| finding.message.clone()));
                         audit.left_out.push((
                             series.name,
                             "veritar cannot read its format; its age and size are within the limits",

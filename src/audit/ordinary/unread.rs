@@ -1,12 +1,13 @@
 //! Recognises series of backups in a format that veritar cannot read, such as the VMA files of Proxmox.
 //!
-//! Their age and size can make an audit not ready. They cannot make it ready, because their content is unknown.
+//! Their age, size and layers can make an audit not ready. They cannot make it ready, as their content is unknown.
 
 use veritar_core::base_name_str;
 use veritar_history::Schedule;
 
 use super::failed_files::is_describing_suffix;
 use super::grouping::{File, Group};
+use crate::observations::Observations;
 use crate::options::AuditOptions;
 
 /// A series of files that are all smaller than this more likely consists of notes or markers.
@@ -23,6 +24,21 @@ pub(crate) fn may_be_backup(path: &str) -> bool {
     let mut words = path.rsplit('/').take(2).flat_map(|name| name.split(|letter: char| !letter.is_alphabetic()));
     !base_name_str(path).split('.').skip(1).any(is_other)
         && !words.any(|word| ["log", "logs", "syslog", "messages"].contains(&word))
+}
+
+/// Whether a file is a compressed export that a table names. Without the table, it would pass for a document.
+pub(super) fn is_stated_export(path: &str, observed: &Observations, options: &AuditOptions) -> bool {
+    observed.with_intact_layers.contains(path)
+        && base_name_str(path).split('.').skip(1).any(|suffix| ["csv", "tsv", "xml"].contains(&suffix))
+        && options.grouping.tables.of(path).is_some()
+}
+
+/// Whether some files are intact layers around unknown content, and none of the others is known to hold a backup.
+pub(super) fn has_only_layers(group: &Group<'_>, observed: &Observations) -> bool {
+    group.members.iter().any(|member| observed.with_intact_layers.contains(member.file.path()))
+        && group.records().all(|(_, record)| {
+            record.receipt.is_none() && (record.packaging().container.is_none() || record.facts().other_file.is_some())
+        })
 }
 
 /// Whether the files were written by a job that runs regularly, or the user has declared that they are a series.

@@ -26,6 +26,8 @@ pub(crate) struct GoneBackups {
     pub(crate) unread: Vec<String>,
     /// The time of the original of each existing archive that rotation has copied, by the name of that archive.
     pub(crate) first_times: BTreeMap<String, Timestamp>,
+    /// The positions in `backups` of the files that have turned out to be no backups.
+    pub(crate) other_files: Vec<usize>,
     /// The files that add nothing to the others.
     redundant: Vec<StoredFile>,
 }

@@ -7,6 +7,7 @@ use veritar_history::document::Overall;
 use veritar_io::ArchivePath;
 
 use super::{MAX_ATTEMPTS, MAX_RUN, ResultEntry, Results, Role, Stored};
+use crate::record::is_other_file;
 
 impl Results {
     /// Returns whether an entry is final, so that its archive need not be verified again now.
@@ -27,7 +28,7 @@ impl Results {
         // A recent result of a shared audit is reused even if it would otherwise be verified again.
         let is_of_this_audit = self.role != Role::Alone && entry.age() < MAX_RUN;
         // Reading an intact archive again would not make it meet or match any rules.
-        let verdict = if archive.is_intact() { Overall::Pass } else { archive.verdict };
+        let verdict = if archive.is_intact() || is_other_file(archive) { Overall::Pass } else { archive.verdict };
         let has_unread_sidecar = archive.findings.iter().any(|finding| finding.code == code::SOURCE_NOT_COMPARED.id);
         let census = archive.facts.as_ref().and_then(|facts| facts.census.as_deref());
         match verdict {

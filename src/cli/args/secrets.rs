@@ -36,6 +36,8 @@ struct Passphrase {
     line: Secret,
     /// The line as an editor shows it: in UTF-8, and without a byte order mark or carriage return.
     visible: Secret,
+    /// Everything that the source has given.
+    whole: Secret,
 }
 
 impl Passphrase {
@@ -44,7 +46,7 @@ impl Passphrase {
         let bytes = Zeroizing::new(bytes);
         let visible = first_line(&Zeroizing::new(decode_text(&bytes).into_owned()))?;
         let line = bytes.split(|byte| *byte == b'\n').next().unwrap_or_default();
-        Some(Self { source, line: Secret::new(line.to_vec()), visible })
+        Some(Self { source, line: Secret::new(line.to_vec()), visible, whole: Secret::new(bytes.to_vec()) })
     }
 
     fn from_file(path: &Path) -> Result<Self, CliError> {
@@ -101,6 +103,16 @@ impl Passphrase {
         }
         candidates.push(self.visible.clone());
         candidates.into_iter()
+    }
+
+    /// Returns the whole content as sq reads it, and without its final line breaks, as a shell variable has it.
+    fn whole_candidates(&self) -> impl Iterator<Item = Secret> {
+        let whole = self.whole.reveal();
+        let line_breaks = whole.iter().rev().take_while(|byte| **byte == b'\n').count();
+        let mut candidates = vec![&whole[..whole.len() - line_breaks], whole];
+        candidates.dedup();
+        candidates.retain(|candidate| *candidate != self.line.reveal());
+        candidates.into_iter().map(|candidate| Secret::new(candidate.to_vec()))
     }
 }
 
@@ -250,7 +262,8 @@ impl SecretProvider for Secrets {
         if let Some(command) = self.command.take() {
             self.passphrases.push(run(&command)?);
         }
-        Ok(self.passphrases.iter().flat_map(Passphrase::candidates).collect())
+        let first_lines = self.passphrases.iter().flat_map(Passphrase::candidates);
+        Ok(first_lines.chain(self.passphrases.iter().flat_map(Passphrase::whole_candidates)).collect())
     }
 
     fn passphrases_for(&mut self, archive: &str) -> io::Result<Vec<Secret>> {

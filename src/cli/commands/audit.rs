@@ -58,7 +58,7 @@ pub(crate) fn run(args: &AuditArgs, given: &TypedOptions) -> Result<Exit, CliErr
     }
 
     let rehearsals = Rehearsals::read(&args.rehearsals)?;
-    let mut found = search::prepare(&args.search, &args.paths, &verifying.rules)?;
+    let mut found = search::prepare(&args.search, &args.paths, &verifying.rules)?.checking_all_layers();
     // Only a run that verifies archives or waits for results takes long enough to need a clean stop on a signal.
     let is_long_running = role == Role::Alone || args.wait.is_some();
     let signals = if results.is_some() && is_long_running { Some(Signals::register_for_reading()?) } else { None };
@@ -72,7 +72,6 @@ pub(crate) fn run(args: &AuditArgs, given: &TypedOptions) -> Result<Exit, CliErr
     let mut collection = BackupCollection::new(&args.paths, found.at(&args.paths), auditing);
     let found = collection.found();
     search::report_excluded(found, &args.reading.effort);
-    search::warn_if_empty(found);
     let inputs = Inputs::of_audit(args, &found.paths);
     let reports = Reports::new(&args.reports, &inputs)?;
     reports.warn_of_unused_key(given);
@@ -94,6 +93,7 @@ pub(crate) fn run(args: &AuditArgs, given: &TypedOptions) -> Result<Exit, CliErr
         return Ok(Exit::Signal(signal));
     }
 
+    search::warn_if_empty(collection.found());
     let members = &|archive: &ArchivePath| match &run {
         Some(run) => run.members(archive),
         None => results?.catalog()?.entry(archive)?.members_if_readable(&mut KnownSecrets::default()),

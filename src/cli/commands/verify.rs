@@ -15,7 +15,7 @@ use veritar_history::document::Overall;
 use veritar_history::{Baseline, ItemChoices, Loss, Sighting, short_name, stable_path};
 use veritar_io::ArchivePath;
 use veritar_report::ArchiveReport;
-use veritar_verify::{Error, Verdict, Verification, VerifyOptions};
+use veritar_verify::{Error, FoundArchives, Verdict, Verification, VerifyOptions};
 use veritar_verify::{HashAlgorithms, RequiredPattern, SurveyRequest, UnusedRuleFiles};
 
 use crate::cli::args::archive_path::path_parser;
@@ -26,7 +26,8 @@ use crate::cli::args::secrets::{Secrets, SharedSecrets, typed_secret_options};
 use crate::cli::args::typed_options::TypedOptions;
 use crate::cli::args::values::duration;
 use crate::cli::args::{CheckArgs, ItemArgs, ReadArgs, ReportArgs, SearchArgs, options};
-use crate::cli::read::batch::Batch;
+use crate::cli::read::batch::{Batch, Verified};
+use crate::cli::read::other_files::OtherFiles;
 use crate::cli::read::search;
 use crate::cli::reports::Reports;
 use crate::cli::reports::run_log::RunLog;
@@ -215,6 +216,12 @@ fn add_losses(baseline: &Baseline, verified: &mut Verification, choices: &ItemCh
     }
 }
 
+fn add_empty_directories(log: &mut RunLog<'_>, found: &mut FoundArchives) {
+    for directory in found.empty_directories.drain(..) {
+        log.add(ArchiveReport::EmptyDirectory { source: directory.name() }, None);
+    }
+}
+
 /// Runs the command. `typed` is the command line, beginning with the name of the program.
 pub(crate) fn run(args: &Verify, typed: &[OsString], given: &TypedOptions) -> Result<Exit, CliError> {
     options::check_archives(&args.archives)?;
@@ -230,6 +237,7 @@ pub(crate) fn run(args: &Verify, typed: &[OsString], given: &TypedOptions) -> Re
     options.previous_bytes = previous_bytes;
     let mut found = search::prepare(&args.search, &args.archives, &options.rules)?
         .failing_on_warnings(options.fail_on_warning)
+        .checking_all_layers()
         .with_unreadable(&args.archives);
     let mut grouping = args.search.groups.grouping();
     // An archive that the user has named need not be the newest of its series, so only `require` applies to it.
@@ -264,28 +272,24 @@ pub(crate) fn run(args: &Verify, typed: &[OsString], given: &TypedOptions) -> Re
     let signals = if is_single { None } else { Some(Signals::register_for_reading()?) };
 
     search::report_excluded(&found, &args.reading.effort);
-    search::report_other_files(&found, &args.reading.effort, args.verbose);
     let mut expectations = SeriesExpectations::new(args.max_age, &mut found.paths, &grouping);
     let exclusions = Arc::clone(found.exclusions());
     let mut log = RunLog::new(reports, &args.reading.effort, args.verbose, is_single)
-        .with_unchecked(found.other_files)
         .with_severities_of(&options)
-        .with_grouping(grouping)
+        .with_grouping(grouping.clone())
         .with_accepting_command(accepting_command(typed));
-    for (path, error) in found.errors {
+    for (path, error) in &found.errors {
         let (source, message) = (path.name(), format!("failed to read it: {error}"));
         log.add(ArchiveReport::Unreadable { source, message }, None);
     }
-    for directory in found.empty_directories {
-        log.add(ArchiveReport::EmptyDirectory { source: directory.name() }, None);
-    }
+    add_empty_directories(&mut log, &mut found);
 
     let mut unverified_count = found.paths.len();
     // A secret that cannot be fetched does not stop the verification of archives that need none.
     let mut secret_error = None;
     let mut greatest_accepted_age = None;
     let inside = options::inside(&args.reading);
-    let archives = found.paths;
+    let archives = std::mem::take(&mut found.paths);
     let secrets = SharedSecrets::new(secrets);
     let checksums = Arc::default();
     let batch =
@@ -300,8 +304,7 @@ pub(crate) fn run(args: &Verify, typed: &[OsString], given: &TypedOptions) -> Re
         Some(_) => {}
     }
     let mut unused_rules = UnusedRuleFiles::new(&options.rules);
-    batch.verify(&args.reading.effort, signals.as_ref(), |path, verified| {
-        unverified_count -= 1;
+    let mut report = |path: &ArchivePath, verified: Verified| {
         match verified.outcomes {
             Ok(mut outcomes) => {
                 if let (Some(expectations), Some(outcome)) = (&mut expectations, outcomes.last_mut()) {
@@ -338,7 +341,20 @@ pub(crate) fn run(args: &Verify, typed: &[OsString], given: &TypedOptions) -> Re
             }
         }
         if log.is_abandoned() { ControlFlow::Break(()) } else { ControlFlow::Continue(()) }
+    };
+    let mut other_files = OtherFiles::default();
+    batch.verify(&args.reading.effort, signals.as_ref(), |path, verified| {
+        unverified_count -= 1;
+        other_files
+            .sort_out(&found, path, verified)
+            .map_or(ControlFlow::Continue(()), |verified| report(path, verified))
     });
+    for (path, verified) in other_files.finish(&mut found, &grouping) {
+        let _ = report(&path, verified);
+    }
+    add_empty_directories(&mut log, &mut found);
+    search::report_other_files(&found, &args.reading.effort, args.verbose);
+    log.set_unchecked(found.other_files);
 
     for warning in unused_rules.warnings() {
         output::print_warning(&warning);

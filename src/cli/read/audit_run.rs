@@ -9,7 +9,7 @@ use std::time::{Duration, Instant};
 
 use veritar_audit::{
     AuditedArchive as _, CatalogEntry, HeldLists, OverviewSettings, Partition, Results, Start, StatedChecks,
-    record_attempt, survey_for_steps,
+    is_other_file, record_attempt, survey_for_steps,
 };
 use veritar_history::SeriesTables;
 use veritar_history::document::{ArchiveRecord, Overall, Unverified};
@@ -269,7 +269,7 @@ pub(crate) fn run_partition(
         return Err(CliError::Usage("--partition cannot read standard input; give files or directories".to_owned()));
     }
     let signals = Signals::register_for_reading()?;
-    let mut found = search::prepare(&args.search, &args.paths, &options.rules)?;
+    let mut found = search::prepare(&args.search, &args.paths, &options.rules)?.checking_all_layers();
     let tables = args.search.groups.grouping().tables;
     let run = AuditRun::new(&args.reading, false, options, Arc::clone(found.exclusions()), &tables, Some(results))?;
     let run = Arc::new(run.comparing_files(args.items.choices().watched, HeldLists::default()));
@@ -288,6 +288,9 @@ pub(crate) fn run_partition(
         }
         run.verify(&partition.order(new), &args.reading.effort, Some(&signals), |_, attempt| {
             let AuditAttempt::Verified(report) = attempt else { return };
+            if is_other_file(&report) {
+                return summary.add(&report.source, Overall::Pass);
+            }
             if report.is_cold {
                 return summary.add(&report.source, Overall::Inconclusive);
             }

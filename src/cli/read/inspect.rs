@@ -8,7 +8,8 @@ use std::collections::HashMap;
 
 use veritar_archive::Sink;
 use veritar_core::code::{self, OnError, Severity};
-use veritar_core::{ArchiveCondition, Finding, SecretProvider, escaped, escaped_message};
+use veritar_core::{ArchiveCondition, Finding, KnownSecrets, SecretProvider, escaped, escaped_message};
+use veritar_history::OtherFile;
 use veritar_report::escape_workflow_commands;
 use veritar_verify::{Archive, ArchiveReader, Inspection, OuterArchive, ReadOptions, ReadOutcome, Reliance, Settled};
 
@@ -50,6 +51,13 @@ pub(crate) fn inspect<S: Sink, T>(
 ) -> Result<Inspected<T>, CliError> {
     let _bar = progress_bar(&archive, typed, options);
     read(archive, reliance, &options::inside(typed), options, secrets, new_sink, finish)?.report(ArchiveCount::One)
+}
+
+/// Returns the secrets for inner archives. Without one, an encrypted member is reported as not read.
+pub(crate) fn inner_secrets(secrets: &mut dyn SecretProvider) -> KnownSecrets {
+    let (passphrases, secret_keys) =
+        (secrets.passphrases().unwrap_or_default(), secrets.secret_keys().unwrap_or_default());
+    KnownSecrets { passphrases, secret_keys, ..KnownSecrets::default() }
 }
 
 /// Shows the progress of reading `archive` until the result is dropped.
@@ -95,6 +103,11 @@ impl<T> From<Settled<T>> for Unreported<T> {
 }
 
 impl<T> Unreported<T> {
+    /// Whether the file is intact layers around something that a search for backups skips.
+    pub(crate) fn is_other_file(&self) -> bool {
+        matches!(&self.0.innermost, Some(Ok(archive)) if archive.outcome.other_file() == Some(OtherFile::Intact))
+    }
+
     /// Reports the findings about the outer archives.
     ///
     /// A command that reads several archives has not shown any content yet, so it needs no warning about forged output.
@@ -118,6 +131,11 @@ impl<T> Unreported<T> {
 }
 
 impl<T> Inspected<T> {
+    /// See [`Unreported::is_other_file`].
+    pub(crate) fn is_other_file(&self) -> bool {
+        self.archive.as_ref().is_some_and(|archive| archive.outcome.other_file() == Some(OtherFile::Intact))
+    }
+
     /// Makes the messages name the archive, if the command reads several.
     pub(crate) fn among(self, count: ArchiveCount) -> Self {
         if count == ArchiveCount::Several { Self { count, ..self } } else { self }

@@ -8,6 +8,7 @@ pub(crate) mod charset;
 pub(crate) mod inspect;
 pub(crate) mod member_names;
 pub(crate) mod member_source;
+pub(crate) mod other_files;
 pub(crate) mod saved_reports;
 pub(crate) mod search;
 pub(crate) mod restorable;

@@ -90,8 +90,8 @@ impl<'a> RunLog<'a> {
     }
 
     /// Adds the names of files in the directories that were not checked.
-    pub(crate) fn with_unchecked(self, unchecked: Vec<String>) -> Self {
-        Self { unchecked, ..self }
+    pub(crate) fn set_unchecked(&mut self, unchecked: Vec<String>) {
+        self.unchecked = unchecked;
     }
 
     /// Sets how the HTML report sorts the archives into series.

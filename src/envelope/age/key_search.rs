@@ -83,7 +83,7 @@ fn try_passphrases(
             None => secrets.another_passphrase("")?,
         };
         let Some(passphrase) = next else { break };
-        count = count.saturating_add(1);
+        count = crate::count_passphrase(count, &passphrase);
         let Ok(text) = str::from_utf8(passphrase.reveal()) else {
             has_other_encoding = true;
             continue;

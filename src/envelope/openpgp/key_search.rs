@@ -74,7 +74,8 @@ pub(super) fn find_session_key(
         }
         return Ok(SearchResult::Found(found));
     }
-    let passphrase_count = passphrases.requested.map_or(0, |passphrases| passphrases.len());
+    let passphrase_count =
+        passphrases.requested.map_or(0, |passphrases| passphrases.iter().fold(0, crate::count_passphrase));
     let reason = match search.limit_message {
         Some(message) => NoKeyReason::LimitReached(message),
         None => no_key_reason(packets, passphrase_count, &key_stats),

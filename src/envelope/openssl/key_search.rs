@@ -110,8 +110,13 @@ impl<'a> KeySearch<'a> {
 
     fn try_passphrases(&mut self, passphrases: &[Secret]) -> Option<FoundKey> {
         for derivation in self.derivations.clone() {
+            let mut tried: Vec<Secret> = Vec::new();
             for given in passphrases {
                 for spelling in spellings(given) {
+                    if tried.iter().any(|earlier| earlier.reveal() == spelling.reveal()) {
+                        continue;
+                    }
+                    tried.push(spelling.clone());
                     let found = self.try_on_data_key(derivation, &spelling);
                     if let Some(found) = found.or_else(|| self.try_on_archive(derivation, &spelling)) {
                         return Some(FoundKey { passphrase: given.clone(), ..found });
@@ -163,11 +168,9 @@ fn iterations(derivation: KeyDerivation) -> u64 {
     derivation.iterations.map_or(0, |count| count.get().into())
 }
 
-/// Returns the passphrase, and what OpenSSL reads of it if that is less.
-fn spellings(passphrase: &Secret) -> Vec<Secret> {
-    let mut spellings = vec![passphrase.reveal(), passphrase_in_file(passphrase.reveal())];
-    spellings.dedup();
-    spellings.into_iter().map(|bytes| Secret::new(bytes.to_vec())).collect()
+/// Returns the passphrase, and what OpenSSL reads of it in a file.
+fn spellings(passphrase: &Secret) -> [Secret; 2] {
+    [passphrase.clone(), Secret::new(passphrase_in_file(passphrase.reveal()).to_vec())]
 }
 
 fn salt_and_ciphertext(file: &[u8]) -> (&[u8], &[u8]) {

@@ -4,8 +4,8 @@ use std::io;
 
 use bytes::Bytes;
 use veritar_core::code::{self, Code};
-use veritar_core::{AesMode, to_u64};
-use veritar_io::{BufferPool, BufferedSource, CHUNK_BYTES, ChunkStream, PooledBuffer, Source as _};
+use veritar_core::{AesMode, Finding, Location, MAX_RECORD_BYTES, is_record_padding, to_u64, to_usize};
+use veritar_io::{BufferPool, BufferedSource, CHUNK_BYTES, ChunkStream, PooledBuffer, Source as _, leading_zeros};
 
 use super::binary::BinaryForm;
 use super::{HEADER_BYTES, add_damage};
@@ -53,6 +53,28 @@ impl Payload {
         Ok(buffer.free().get_mut(..length).unwrap_or_default())
     }
 
+    /// Skips the zeros that fill the last record of a tape, if they begin in `ciphertext` or right after it. Returns
+    /// the size of the ciphertext before them.
+    fn skip_tape_padding(&mut self, ciphertext: &[u8]) -> io::Result<usize> {
+        let zero_blocks = ciphertext.rchunks(BLOCK_BYTES).take_while(|block| *block == [0; BLOCK_BYTES]).count();
+        let own_zeros = zero_blocks.saturating_mul(BLOCK_BYTES);
+        let has_zeros = own_zeros > 0 || self.binary.peek(BLOCK_BYTES)?.starts_with(&[0; BLOCK_BYTES]);
+        if !has_zeros || self.has_zeros || self.mode != AesMode::Cbc {
+            return Ok(ciphertext.len());
+        }
+
+        let position = self.binary.position();
+        let rest = self.binary.peek(to_usize(MAX_RECORD_BYTES))?;
+        let (zeros, end) = (to_u64(own_zeros.saturating_add(rest.len())), position.saturating_add(to_u64(rest.len())));
+        if !is_record_padding(end, zeros) || leading_zeros(rest) < rest.len() {
+            return Ok(ciphertext.len());
+        }
+        self.binary.skip(zeros)?;
+        let location = Location::at(self.report.depth, end.saturating_sub(zeros));
+        self.report.findings.push(Finding::new(&code::OPENSSL_PADDING, location, format!("{zeros} zeros at the end")));
+        Ok(ciphertext.len().saturating_sub(own_zeros))
+    }
+
     /// No cipher writes a block of zeros, but a crash or a failed copy does.
     fn check_for_zeros(&mut self, ciphertext: &[u8]) {
         if !self.has_zeros
@@ -87,6 +109,8 @@ impl ChunkStream for Payload {
         }
         let mut buffer = self.pool.buffer();
         let bytes = self.read_into(&mut buffer)?;
+        let ciphertext_bytes = self.skip_tape_padding(bytes)?;
+        let bytes = bytes.get_mut(..ciphertext_bytes).unwrap_or_default();
         self.check_for_zeros(bytes);
         (self.decrypt)(bytes);
 

@@ -14,6 +14,7 @@ mod selection;
 mod sketch;
 mod summary;
 mod taker;
+mod top_directory;
 
 pub use database::DatabaseSize;
 pub(crate) use gaps::ItemKey;
@@ -29,3 +30,4 @@ pub use profile::{
 };
 pub(crate) use sketch::{long_hash, short_hash};
 pub use taker::CensusTaker;
+pub use top_directory::{SharedDirectory, TopDirectory};

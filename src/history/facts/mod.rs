@@ -20,7 +20,7 @@ use crate::level::ArchivedFiles;
 pub use increments::{InnerSnapshotArchive, InnerSnapshotArchives, SnapshotArchive};
 pub use listing::{Listing, ListingReader};
 pub use packaging::{Packaging, PackagingLayer};
-pub use required::{FileHashes, RequiredFiles, RequiredMatches};
+pub use required::{FileHashes, RequiredFiles, RequiredMatches, advice_for_required};
 pub(crate) use signs::{LossSign, is_about_emptiness};
 pub use signs::{LossSigns, suggests_data_loss};
 
@@ -33,6 +33,9 @@ pub struct Facts {
     /// How the archive is packed, compressed and encrypted. Records of earlier releases only have `layers`.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub packaging: Option<Packaging>,
+    /// Present if the layers hold something that a search for backups skips, such as settings.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub other_file: Option<OtherFile>,
     /// The files that the directories had, if the archive was written by `tar --listed-incremental`.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub listing: Option<Box<Listing>>,
@@ -96,6 +99,17 @@ impl Facts {
         skipped.extend(self.profile.as_ref().and_then(|profile| profile.essentials.skipped_check()));
         skipped
     }
+}
+
+/// The state of a compressed or encrypted file that holds no backup in a known format.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[serde(rename_all = "lowercase")]
+pub enum OtherFile {
+    /// Its layers are intact, so it counts like the same content without them.
+    Intact,
+    /// Its layers are damaged, or could not be read to their end.
+    #[serde(other)]
+    Faulty,
 }
 
 /// The `max-age` of a rule set, and the time of the backup according to that set.

@@ -30,6 +30,10 @@ pub struct RequiredMatches {
     pub empty: FileHashes,
     /// The files that an incremental archive only lists.
     pub unchanged: FileHashes,
+    /// The pattern that would match the file in an inner archive. If names are confidential, it has only `*!` for each
+    /// level.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub inner_pattern: Option<String>,
 }
 
 /// A sample of files.
@@ -74,7 +78,25 @@ impl FileHashes {
     }
 }
 
+/// Returns the advice for a `pattern` without a match, if inner archives may be the reason.
+pub fn advice_for_required(pattern: &str, inner_pattern: Option<&str>) -> Option<String> {
+    let Some(inner) = inner_pattern else {
+        let advice = "`veritar list --nested` shows the paths in inner archives. Their files only count if veritar can \
+                      open them, and if --skip-content does not leave them out.";
+        return pattern.contains('!').then(|| advice.to_owned());
+    };
+    let file = if inner.ends_with('!') { pattern.rsplit('!').next().unwrap_or(pattern) } else { "" };
+    Some(format!(
+        "An inner archive has it, but may be an old copy. If that is the right place, require '{inner}{file}'."
+    ))
+}
+
 impl RequiredMatches {
+    /// Removes the names of inner archives and directories.
+    pub fn forget_names(&mut self) {
+        self.inner_pattern = self.inner_pattern.as_ref().map(|pattern| "*!".repeat(pattern.matches('!').count()));
+    }
+
     /// Adds a member, which replaces any earlier one with its path.
     pub fn add(&mut self, path: &[u8], has_content: bool) {
         let (own, other) =
@@ -88,6 +110,11 @@ impl RequiredFiles {
     /// Sets the matches of a pattern.
     pub fn insert(&mut self, pattern: &str, matches: RequiredMatches) {
         self.0.insert(key_of(pattern), matches);
+    }
+
+    /// Returns the pattern that would match in an inner archive, in place of `pattern`.
+    pub fn inner_pattern(&self, pattern: &str) -> Option<&str> {
+        self.0.get(&key_of(pattern))?.inner_pattern.as_deref()
     }
 
     pub(super) fn is_empty(&self) -> bool {

@@ -12,7 +12,8 @@ use veritar_core::{Charset, CharsetGuesser, Condition, Depth, Entry, Finding, Ot
 use veritar_io::{Chunk, zeros};
 use veritar_rule::{ExtractionCheck, FindingGroup};
 use veritar_verify::{
-    Digests, HashedContent, HashingPanicked, LegacyMemberHasher, MemberHasher, SalvageAssessment, StoredMember,
+    Digests, HashedContent, HashingPanicked, InnerListing, LegacyMemberHasher, MemberHasher, SalvageAssessment,
+    SpooledMember, SpooledMembers, StoredMember,
 };
 
 use super::file_offsets::FileLocator;
@@ -50,6 +51,12 @@ pub struct Lister {
     pub guesser: Option<Box<CharsetGuesser>>,
     /// The members to list.
     pub selection: ListingSelection,
+    /// Lists the inner archives that `selection` names.
+    pub inner: Option<Box<InnerListing>>,
+    /// Whether `inner` lists all other inner archives too.
+    pub is_nested: bool,
+    /// The members of the previous member, which follow its line.
+    inner_members: Option<SpooledMembers>,
     /// Whether `selection` includes the current member.
     is_selected: bool,
     /// Whether to list only the members that have findings, each followed by its findings (`--anomalies`).
@@ -86,6 +93,8 @@ pub struct Listed {
     pub selection: ListingSelection,
     /// A character set that may decode the names that are not UTF-8.
     pub suggested_charset: Option<Charset>,
+    /// The inner archives that could not be listed completely, each with the reason.
+    pub gaps: Vec<String>,
 }
 
 /// The reason why a listing could not be completed.
@@ -132,6 +141,9 @@ impl Lister {
             locator: None,
             guesser: None,
             selection: ListingSelection::default(),
+            inner: None,
+            is_nested: false,
+            inner_members: None,
             is_selected: true,
             only_findings,
             extraction: None,
@@ -200,12 +212,42 @@ impl Lister {
         self.format.reuse(line);
     }
 
+    /// Writes the members of the previous member, if that is an inner archive.
+    fn write_inner_members(&mut self) {
+        let Some(members) = self.inner_members.take() else { return };
+        let next_times = self.times.take();
+        let written = self.write_hashed().map_err(io::Error::other);
+        if let Err(error) = written.and_then(|()| members.replay(&mut |member| self.write_inner(member))) {
+            self.error.get_or_insert(error);
+        }
+        self.times = next_times;
+    }
+
+    fn write_inner(&mut self, SpooledMember { entry, times, digests, legacy }: SpooledMember<'_>) {
+        if self.error.is_none() && self.selection.select_inner(entry.path, self.charset) {
+            self.other_times(times);
+            let (line, result) = (self.line(&entry), ListedMemberResult { digests, legacy, ..Default::default() });
+            self.error = self.format.write(&mut self.out, &line, &result).err();
+        }
+    }
+
+    /// Returns whether the content of a member is needed to list its own members.
+    fn begin_inner(&mut self, entry: &Entry<'_>) -> bool {
+        let Some(inner) = &mut self.inner else { return false };
+        let is_opened = entry.kind.is_file() && (self.is_nested || self.selection.leads_into(entry.path));
+        if is_opened {
+            inner.begin(entry.path);
+        }
+        is_opened
+    }
+
     /// Writes the remaining lines.
     pub fn finish(mut self) -> Result<Listed, ListingError> {
         if let Some(line) = self.held_line.take() {
             self.write(line, None);
         }
         self.write_hashed().map_err(ListingError::Hashing)?;
+        self.write_inner_members();
         if let Some(error) = self.error.take() {
             return Err(ListingError::Output(error));
         }
@@ -214,7 +256,8 @@ impl Lister {
         let suggested_charset = self.guesser.and_then(|guesser| guesser.guess());
         let groups = self.extraction.map(|check| check.finish(self.depth)).unwrap_or_default();
         let extraction = groups.into_iter().flat_map(FindingGroup::into_findings).collect();
-        Ok(Listed { extraction, selection: self.selection, suggested_charset })
+        let gaps = self.inner.map(|inner| inner.gaps.into_messages()).unwrap_or_default();
+        Ok(Listed { extraction, selection: self.selection, suggested_charset, gaps })
     }
 
     /// Formats the part of a line that is known from the member's header.
@@ -270,11 +313,13 @@ impl Sink for Lister {
             return MemberAction::Stop;
         }
 
+        self.write_inner_members();
+        let mut action = if self.begin_inner(entry) { MemberAction::Read } else { MemberAction::Skip };
         self.members_in_archive += 1;
         self.is_selected = self.selection.select(entry.path, self.charset);
         if !self.is_selected {
             self.times = None;
-            return MemberAction::Skip;
+            return action;
         }
 
         self.members_seen += 1;
@@ -282,7 +327,6 @@ impl Sink for Lister {
             check.entry(entry);
         }
         let line = self.line(entry);
-        let mut action = MemberAction::Skip;
         if let Some(legacy) = &mut self.legacy
             && entry.content_bytes().is_some()
         {
@@ -306,6 +350,12 @@ impl Sink for Lister {
     }
 
     fn data(&mut self, chunk: &Chunk) -> ControlFlow<()> {
+        if let Some(inner) = &mut self.inner {
+            inner.data(&chunk.bytes);
+        }
+        if !self.is_selected {
+            return ControlFlow::Continue(());
+        }
         if let Some(hasher) = &mut self.hasher {
             hasher.data(&chunk.bytes);
         }
@@ -315,7 +365,17 @@ impl Sink for Lister {
         ControlFlow::Continue(())
     }
 
+    fn skip_hole(&mut self) -> bool {
+        !self.is_selected || (self.hasher.is_none() && self.legacy.is_none())
+    }
+
     fn hole(&mut self, bytes: u64) -> ControlFlow<()> {
+        if let Some(inner) = &mut self.inner {
+            inner.hole(bytes);
+        }
+        if !self.is_selected {
+            return ControlFlow::Continue(());
+        }
         if let Some(hasher) = &mut self.hasher {
             hasher.hole(bytes);
         }
@@ -328,6 +388,9 @@ impl Sink for Lister {
     }
 
     fn end(&mut self, is_complete: bool) -> ControlFlow<()> {
+        if let Some(inner) = &mut self.inner {
+            self.inner_members = inner.end();
+        }
         if !self.is_selected {
             return ControlFlow::Continue(());
         }

@@ -2,7 +2,7 @@
 
 use std::ffi::{OsStr, OsString};
 
-use veritar_core::{Charset, clipped_path, normalized};
+use veritar_core::{Charset, clipped_path, inner_archive_splits, normalized};
 use veritar_verify::{InvalidPattern, NamePattern};
 
 /// The patterns of `--only`. If there are none, all members are selected.
@@ -42,6 +42,24 @@ impl ListingSelection {
             }
         }
         is_selected
+    }
+
+    /// Like [`Self::select`], for a path such as `inner.tar!file`. A pattern can also match either part.
+    pub(super) fn select_inner(&mut self, path: &[u8], charset: Option<Charset>) -> bool {
+        let mut is_selected = self.select(path, charset);
+        for (archive, member) in inner_archive_splits(path) {
+            is_selected |= self.select(archive, charset) | self.select(member, charset);
+        }
+        is_selected
+    }
+
+    /// Whether a pattern can only be meant for a member of an inner archive.
+    pub fn names_inner_archive(&self) -> bool {
+        self.0.iter().any(|pattern| pattern.compiled.names_inner_archive())
+    }
+
+    pub(super) fn leads_into(&self, path: &[u8]) -> bool {
+        self.0.iter().any(|pattern| pattern.compiled.leads_into(&normalized(path)))
     }
 
     /// Adds the matches of the same patterns in another archive.

@@ -29,9 +29,9 @@ use crate::error::Error;
 use crate::options::{Progress, ReadOptions, VerifyOptions};
 use crate::reader::{ArchiveReader, GzipDecoding};
 use crate::result::Verification;
-use crate::settle::ReadOutcome;
+use crate::settle::{ReadOutcome, is_about_trailing_data};
 use crate::severity_overrides::SeverityOverrides;
-use crate::survey::SurveyRequest;
+use crate::survey::{InnerRequirements, RequiredPattern, SurveyRequest};
 use crate::verification::{MemberDigests, read_opened};
 
 /// A compressed member may expand to this size before its compression ratio is limited. The value is lower than for a
@@ -110,6 +110,8 @@ pub(super) struct InnerArchive {
     pub(super) wanted_decoded_bytes: usize,
     /// See [`SurveyRequest::wants_paths`].
     pub(super) wants_paths: bool,
+    /// The patterns that the outer archive has to match.
+    pub(super) required: Arc<[RequiredPattern]>,
     /// The memory that may still be used to apply SQLite logs to their databases inside this member.
     pub(super) sqlite_log_bytes: u64,
 }
@@ -196,13 +198,11 @@ impl InnerArchive {
             return self.verify_container(reader, kind, secrets);
         }
 
-        // The decoded content is not a backup, so only the layers remain to be checked. That could cause a false alarm,
-        // because many file formats begin with a compressed stream and continue with other data. The layers are
-        // therefore only checked in two cases: a suffix such as `.gz` shows that the member is just a compressed file,
-        // or the decoded content is empty.
-        let may_be_other_format = !name.has_layer_suffix() && kind != ContentKind::Empty;
-        if self.kind == ContentKind::PossibleLayer || may_be_other_format {
+        if self.kind == ContentKind::PossibleLayer {
             return Ok(MemberResult::with_data());
+        }
+        if !name.has_layer_suffix() && !matches!(kind, ContentKind::Empty | ContentKind::Unsupported) {
+            return Ok(with_leading_layers(&reader.close()?));
         }
         let content = match kind {
             ContentKind::Zeros => {
@@ -262,8 +262,15 @@ impl InnerArchive {
             return Ok(not_read("raise --limit nested-archives=N"));
         }
         let options = if is_single_file { &self.options.base } else { self.options.for_container() };
-        let survey = SurveyRequest { wants_paths: self.wants_paths, ..SurveyRequest::default() };
+        let requirements = InnerRequirements::new(if is_single_file { &[] } else { &self.required }, &self.path);
+        let survey = SurveyRequest {
+            wants_paths: self.wants_paths,
+            recorded: requirements.patterns(),
+            ..SurveyRequest::default()
+        };
         let mut read = read_opened(reader, options, secrets, None, survey, &[], MemberDigests::Discard)?;
+        let survey = read.verified.as_ref().and_then(|verified| verified.survey.as_ref());
+        let required = survey.map(|survey| survey.answer(&requirements)).unwrap_or_default();
         let is_encrypted = read.read_outcome.layers.iter().any(|layer| layer.encrypted)
             || read.read_outcome.has_zip_password()
             || read.verified.as_ref().is_some_and(|verified| verified.has_encrypted_members);
@@ -296,6 +303,7 @@ impl InnerArchive {
             duplicity_changes,
             sql,
             wraps_empty_wal_database,
+            required,
             hollow,
             ..MemberResult::default()
         };
@@ -408,6 +416,16 @@ fn with_layers(content: MemberResult, read: ReadOutcome) -> MemberResult {
         result.set_faults(warnings.cloned().map(to_fault));
     }
     result.is_encrypted = is_encrypted;
+    result
+}
+
+/// Returns the result for a member that begins with layers, but is not named like that. Many formats continue with
+/// other data, so that is no damage. A truncation is only a warning, because some programs store files in pieces.
+fn with_leading_layers(read: &ReadOutcome) -> MemberResult {
+    let is_damage = |finding: &&Finding| finding.code.on_error == OnError::Fail && !is_about_trailing_data(finding);
+    let errors = read.all_findings().filter(|finding| finding.severity == Severity::Error).filter(is_damage);
+    let mut result = MemberResult::with_data();
+    result.set_faults(errors.map(|error| to_fault(error.clone().with_severity(Severity::Warning))));
     result
 }
 

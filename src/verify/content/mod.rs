@@ -37,6 +37,7 @@ use veritar_probe::{
 use crate::duplicity::ChangeList;
 use crate::options::VerifyOptions;
 use crate::split::is_part_member;
+use crate::survey::{InnerMatch, RequiredPattern};
 use decoded_probes::DecodedProbes;
 use feed::{Feed, MemberReader as _};
 use inner_archive::{InnerArchive, InnerOptions, not_read};
@@ -71,6 +72,8 @@ pub(crate) struct MemberResult {
     pub(crate) duplicity_changes: Option<Box<ChangeList>>,
     /// What the statements say, if the member is SQL inside any layers.
     pub(crate) sql: Option<SqlTraits>,
+    /// What an inner archive has of the required files.
+    pub(crate) required: Vec<InnerMatch>,
     /// Whether the member is a pointer of Git LFS.
     pub(crate) is_pointer: bool,
     /// Whether the layers of the member hold an SQLite database in WAL mode that has no rows.
@@ -115,6 +118,8 @@ pub(crate) struct ContentCheck<'s> {
     wanted_decoded_bytes: usize,
     /// Whether the facts about the member get its paths, if it is an archive.
     pub(crate) wants_paths: bool,
+    /// The patterns that are also looked for in inner archives.
+    pub(crate) required: Arc<[RequiredPattern]>,
     /// The first bytes of the member, if they come in several pieces.
     head: Vec<u8>,
     state: CheckState,
@@ -149,6 +154,7 @@ impl<'s> ContentCheck<'s> {
             size: 0,
             wanted_decoded_bytes: 0,
             wants_paths: false,
+            required: Arc::default(),
             head: Vec::new(),
             state: CheckState::Idle,
             probes: None,
@@ -359,6 +365,7 @@ impl<'s> ContentCheck<'s> {
             budget: self.limits.budget().open_inner()?,
             wanted_decoded_bytes: self.wanted_decoded_bytes,
             wants_paths: self.wants_paths,
+            required: Arc::clone(&self.required),
             sqlite_log_bytes: self.limits.sqlite_log_bytes.saturating_sub(self.held_bytes),
         })
     }

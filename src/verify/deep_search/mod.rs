@@ -1,44 +1,38 @@
 //! Searches the members of an archive by their content or digest, and in inner archives.
 
 mod cells;
+mod digests;
 mod document;
 mod inner;
 mod lines;
+mod listing;
 mod query;
 mod text;
 
 use std::collections::BTreeSet;
 use std::ops::ControlFlow;
 use std::sync::Arc;
-use std::sync::atomic::{AtomicU64, Ordering};
 
 use bytes::Bytes;
-use veritar_archive::{ContentKind, ContentOrigin, FileName, MemberAction, Sink, classify};
-use veritar_core::{
-    Charset, Entry, EntryKind, KnownSecrets, clipped_path, escaped_short, known_size, normalized, to_u64,
-};
+use veritar_archive::{ContentKind, FileName, MemberAction, Sink};
+use veritar_core::{Charset, Entry, EntryKind, KnownSecrets, base_name, clipped_path, known_size, normalized, to_u64};
+use veritar_history::{SharedDirectory, TopDirectory, stable_path};
 use veritar_io::{Chunk, zeros};
 
 use crate::compare::members::ComparedMember;
 use crate::digest::{DigestHasher, Digests, HashAlgorithms, LegacyAlgorithms, LegacyMemberHasher};
 use crate::options::ReadOptions;
 use document::PartSearch;
-use inner::InnerSearch;
+use inner::{Gaps, INNER_ALLOWANCE, InnerArchives, InnerReading, MEMBER_BYTES, Packing, START_BYTES, UNREADABLE};
 use text::TextSearch;
 
+pub use digests::{WantedDigest, WantedDigests};
 pub use lines::MatchingLine;
-pub use query::{MemberBounds, Query, WantedDigest};
+pub use listing::InnerListing;
+pub use query::{MemberBounds, Query};
 
 /// Hashing is slower than searching. A member up to this size is held, and hashed only if its content matches.
 const MAX_HELD_BYTES: usize = 4 << 20;
-/// The first bytes of a member show whether it is an archive.
-const START_BYTES: usize = 1024;
-/// The memory that is charged for a hit, and the work for a member of an inner archive.
-const MEMBER_BYTES: u64 = 512;
-/// All inner archives together may unpack to this much, and to [`INNER_RATIO`] times the size of the file.
-const INNER_ALLOWANCE: u64 = 4 << 30;
-const INNER_RATIO: u64 = 1100;
-const MAX_DESCRIBED_GAPS: usize = 5;
 
 /// A member that matches. In an inner archive, its path follows that of the archive and `!`.
 #[derive(Debug)]
@@ -49,6 +43,8 @@ pub struct Hit {
     pub line: Option<MatchingLine>,
     /// Whether it is inside another member.
     pub is_nested: bool,
+    /// Its path without the dates in the names and the top directories of inner archives, if it is in one.
+    pub undated_path: Option<Vec<u8>>,
 }
 
 /// The matches of a search, and the members that it has left out.
@@ -68,27 +64,16 @@ pub struct DeepResults {
     pub replaced: BTreeSet<Vec<u8>>,
     /// The first match in the text, if the searched archive is a document.
     document_line: Option<MatchingLine>,
-    /// The first members that could not be searched completely, each with the reason.
-    pub gaps: Vec<String>,
-    /// The number of all such members.
-    pub gap_count: u64,
-}
-
-impl DeepResults {
-    fn add_gap(&mut self, path: &[u8], reason: &str) {
-        self.gap_count += 1;
-        if self.gaps.len() < MAX_DESCRIBED_GAPS {
-            self.gaps.push(format!("{}: {reason}", escaped_short(path)));
-        }
-    }
+    /// The members that could not be searched completely.
+    pub gaps: Gaps,
+    /// The directory with all files.
+    pub shared: SharedDirectory,
 }
 
 struct Shared {
     query: Arc<Query>,
     charset: Option<Charset>,
-    options: ReadOptions,
-    secrets: KnownSecrets,
-    inner_bytes: AtomicU64,
+    inner: Arc<InnerArchives>,
 }
 
 /// The sink of a search.
@@ -120,19 +105,13 @@ struct Current {
     hasher: Option<Box<DigestHasher>>,
     legacy: Option<LegacyMemberHasher>,
     is_classified: bool,
-    inner: Option<InnerSearch>,
+    inner: Option<InnerReading<DeepSearch>>,
 }
 
 impl DeepSearch {
     /// Creates the sink for one archive. `secrets` open its inner archives, and `charset` decodes names and text.
     pub fn new(query: Arc<Query>, charset: Option<Charset>, options: &ReadOptions, secrets: KnownSecrets) -> Self {
-        Self::sharing(Arc::new(Shared {
-            query,
-            charset,
-            options: options.clone(),
-            secrets,
-            inner_bytes: AtomicU64::new(0),
-        }))
+        Self::sharing(Arc::new(Shared { query, charset, inner: InnerArchives::new(options, secrets) }))
     }
 
     fn sharing(shared: Arc<Shared>) -> Self {
@@ -172,26 +151,22 @@ impl DeepSearch {
         let Shared { query, charset, .. } = &*self.shared;
         let decoded = charset.and_then(|charset| charset.decode(path));
         let matches = query.name.matches(path) || decoded.is_some_and(|path| query.name.matches(path.as_bytes()));
+        let matches = matches || (self.depth > 0 && query.name.matches_through_archives(&self.full_path(path)));
         if self.is_single_file { query.needs_content() && (self.does_outer_name_match || matches) } else { matches }
     }
 
     /// Counts work in an inner archive, and breaks if there has been too much.
-    fn charge(&mut self, bytes: u64) -> ControlFlow<()> {
-        if self.depth == 0 {
-            return ControlFlow::Continue(());
+    fn charge(&self, bytes: u64) -> ControlFlow<()> {
+        if self.depth == 0 || self.shared.inner.charge(bytes) {
+            ControlFlow::Continue(())
+        } else {
+            ControlFlow::Break(())
         }
-        let allowed =
-            self.shared.options.progress.read_bytes().saturating_mul(INNER_RATIO).saturating_add(INNER_ALLOWANCE);
-        if self.shared.inner_bytes.fetch_add(bytes, Ordering::Relaxed) <= allowed {
-            return ControlFlow::Continue(());
-        }
-        self.results.add_gap(&self.outer_path, "the inner archives are too large; search this one with --inside");
-        ControlFlow::Break(())
     }
 
     fn add_hit(&mut self, hit: Hit) {
         self.results.bytes += MEMBER_BYTES + to_u64(2 * hit.member.path.len() + hit.member.target.len());
-        if self.results.bytes <= self.shared.options.limits.compared_bytes {
+        if self.results.bytes <= self.shared.inner.options.limits.compared_bytes {
             self.results.replaced.remove(&*hit.member.path);
             self.positions.insert(hit.member.path.to_vec(), self.results.hits.len());
             self.results.hits.push(hit);
@@ -209,7 +184,7 @@ impl DeepSearch {
             let Some(target) = position.and_then(|position| self.results.hits.get(*position)) else { return };
             (line, member) = (target.line.clone(), ComparedMember { path: member.path, ..target.member.clone() });
         }
-        self.add_hit(Hit { member, line, is_nested: self.depth > 0 });
+        self.add_hit(Hit { member, line, is_nested: self.depth > 0, undated_path: None });
     }
 
     /// Starts to search the inside of the current member, if its start shows that it has one.
@@ -217,35 +192,38 @@ impl DeepSearch {
         current.is_classified = true;
         let path = &*current.member.path;
         let head = &self.held[..self.held.len().min(START_BYTES)];
-        let kind = classify(FileName::new(path), head, ContentOrigin::Member);
-        let is_wrapped = matches!(
-            kind,
-            ContentKind::Layer | ContentKind::Tar | ContentKind::Cpio | ContentKind::Zip | ContentKind::Unsupported
-        );
+        let name = FileName::new(path);
+        let packing = Packing::of(if self.is_single_file { name.inside_layers() } else { name }, head);
         // Documents and packages are zip files too. Their members are only of interest for their text.
         let wants_text = self.shared.query.content.is_some();
-        if !(is_wrapped || (wants_text && document::is_zip(head))) {
+        if packing == Packing::Plain && !(wants_text && document::is_zip(head)) {
             return;
         }
-        let is_document = wants_text && kind != ContentKind::Tar && document::is_document(path, head);
+        let is_document =
+            wants_text && packing != Packing::Packed(ContentKind::Tar) && document::is_document(path, head);
         if is_document && !current.does_name_match {
             return;
         }
-        if !self.shared.query.is_nested {
-            self.results.unopened += 1;
-        } else if self.depth >= self.shared.options.limits.nested_archives {
-            self.results.add_gap(path, "it is nested too deeply; raise --limit nested-archives=N");
+        let query = &self.shared.query;
+        if !query.is_nested && self.depth == 0 && !query.name.leads_into(path) {
+            self.results.unopened += u64::from(!query.name.names_inner_archive());
+        } else if packing == Packing::Unreadable {
+            self.results.gaps.add(path, UNREADABLE);
         } else {
             let search = Self {
                 outer_path: path.to_vec(),
                 depth: self.depth + 1,
                 does_outer_name_match: current.does_name_match,
-                is_document,
                 ..Self::sharing(Arc::clone(&self.shared))
             };
-            match InnerSearch::start(search) {
+            let new_sink = move |is_single_file: bool| Self {
+                is_single_file,
+                is_document: is_document && !is_single_file,
+                ..search
+            };
+            match self.shared.inner.start(path, self.depth, new_sink) {
                 Ok(inner) => current.inner.insert(inner).send(Bytes::copy_from_slice(&self.held)),
-                Err(error) => self.results.add_gap(path, &error.to_string()),
+                Err(reason) => self.results.gaps.add(path, &reason),
             }
         }
     }
@@ -255,17 +233,21 @@ impl DeepSearch {
         for hit in inner.hits.iter_mut().filter(|hit| hit.member.path == outer.path) {
             hit.member = ComparedMember { size: hit.member.size, sha256: hit.member.sha256, ..outer.clone() };
         }
-        if inner.bytes > self.shared.options.limits.compared_bytes {
+        if inner.bytes > self.shared.inner.options.limits.compared_bytes {
             self.results.bytes += inner.bytes;
         }
-        for hit in inner.hits {
+        let top = TopDirectory::of_series(inner.shared.path().as_slice());
+        let own_start = if self.depth == 0 || self.is_single_file { 0 } else { self.outer_path.len() + 1 };
+        let (directory, name) = outer.path.split_at(own_start.max(outer.path.len() - base_name(&outer.path).len()));
+        for mut hit in inner.hits {
+            let inside = hit.undated_path.as_deref().unwrap_or(&hit.member.path).get(outer.path.len() + 1..);
+            hit.undated_path =
+                inside.map(|inside| [directory, stable_path(name).as_bytes(), b"!", &top.stable_path(inside)].concat());
             self.add_hit(hit);
         }
         self.results.replaced.append(&mut inner.replaced);
         self.results.unsearchable += inner.unsearchable;
-        self.results.gap_count += inner.gap_count;
-        self.results.gaps.extend(inner.gaps);
-        self.results.gaps.truncate(MAX_DESCRIBED_GAPS);
+        self.results.gaps.merge(inner.gaps);
     }
 
     fn conclude(&self, current: Current, line: Option<MatchingLine>, is_complete: bool) -> Option<Hit> {
@@ -288,17 +270,19 @@ impl DeepSearch {
                 legacy.take(0)
             })
             .unwrap_or_default();
-        let is_wanted =
-            query.digest.as_ref().is_none_or(|wanted| wanted.is_in(digests.named().chain(legacy.iter().cloned())));
+        let is_wanted = query.digest.as_ref().is_none_or(|wanted| {
+            digests.sha256.is_some_and(|sha256| wanted.has_sha256(&sha256)) || wanted.has_any(&legacy)
+        });
         let member =
             ComparedMember { sha256: digests.sha256, size: known_size(member.size).unwrap_or(bytes), ..member };
-        is_wanted.then_some(Hit { member, line, is_nested: self.depth > 0 })
+        is_wanted.then_some(Hit { member, line, is_nested: self.depth > 0, undated_path: None })
     }
 }
 
 impl Sink for DeepSearch {
     fn entry(&mut self, entry: &Entry<'_>) -> MemberAction {
         self.results.newest = self.results.newest.max(Some(entry.mtime.seconds));
+        self.results.shared.add(entry);
         let skipped_bytes = if entry.kind.is_file() { 0 } else { entry.stored_size.min(INNER_ALLOWANCE) };
         if self.charge(MEMBER_BYTES + skipped_bytes).is_break() {
             return MemberAction::Stop;
@@ -329,8 +313,10 @@ impl Sink for DeepSearch {
 
         let query = &self.shared.query;
         let is_hashed = does_name_match && (query.digest.is_some() || query.content.is_none());
-        let algorithm = if is_hashed { query.digest.as_ref().map(|digest| digest.algorithm) } else { None };
-        let algorithms = LegacyAlgorithms { md5: algorithm == Some("md5"), sha1: algorithm == Some("sha1") };
+        let algorithms = match &query.digest {
+            Some(wanted) if is_hashed => wanted.legacy_algorithms(),
+            _ => LegacyAlgorithms::default(),
+        };
         let mut legacy = algorithms.any().then(|| LegacyMemberHasher::new(algorithms));
         if let Some(legacy) = &mut legacy {
             legacy.begin(0);
@@ -394,7 +380,7 @@ impl Sink for DeepSearch {
         let Some(current) = &mut self.current else { return ControlFlow::Continue(()) };
         let needs_all = current.hasher.is_some()
             || current.inner.is_some()
-            || self.shared.query.is_nested && !current.is_classified;
+            || self.shared.query.opens_inner_archives() && !current.is_classified;
         let passed = if needs_all { bytes } else { bytes.min(to_u64(lines::OVERLAP_BYTES)) };
         current.bytes = current.bytes.saturating_add(bytes - passed);
         zeros(passed).try_for_each(|bytes| self.data(&Chunk { offset: 0, bytes }))
@@ -421,15 +407,13 @@ impl Sink for DeepSearch {
             self.open_inner(&mut current);
         }
         // The text in an inner archive belongs to its members.
-        let line = match current.inner.take().map(InnerSearch::finish) {
-            Some(Ok(mut results)) => {
+        let line = match current.inner.take() {
+            Some(inner) => {
+                let search = inner.finish(&current.member.path, &mut self.results.gaps);
+                let mut results = search.map(Self::finish).unwrap_or_default();
                 let line = results.document_line.take();
                 self.add_inner(results, &current.member);
                 line
-            }
-            Some(Err(reason)) => {
-                self.results.add_gap(&current.member.path, &reason);
-                None
             }
             None => {
                 self.shared.query.content.as_ref().and_then(|wanted| std::mem::take(&mut current.text).finish(wanted))

@@ -1,15 +1,10 @@
 //! Defines what a search looks for.
 
-use std::str::FromStr;
-
 use regex::bytes::{Regex, RegexBuilder};
 use veritar_core::{Entry, Timestamp, known_size};
 
+use super::digests::WantedDigests;
 use crate::compare::members::NamePattern;
-
-/// `veritar find` prints at least this many digits of a SHA-256.
-const MIN_DIGITS: usize = 8;
-const ALGORITHMS: [(&str, usize); 3] = [("md5", 32), ("sha1", 40), ("sha256", 64)];
 
 /// The conditions that a member must all fulfil.
 #[derive(Debug)]
@@ -18,8 +13,8 @@ pub struct Query {
     pub name: NamePattern,
     /// The expression that one of its lines must match.
     pub content: Option<Regex>,
-    /// The digest of its content.
-    pub digest: Option<WantedDigest>,
+    /// The digests, one of which its content must have.
+    pub digest: Option<WantedDigests>,
     /// Whether inner archives and compressed members are searched too.
     pub is_nested: bool,
     /// The limits for its modification time and size.
@@ -69,50 +64,16 @@ impl Query {
 
     /// Whether the headers and the SHA-256 of the outermost members are not enough to answer the query.
     pub fn is_deep(&self) -> bool {
-        let needs_other_digest = self.digest.as_ref().is_some_and(|digest| digest.algorithm != "sha256");
-        self.content.is_some() || self.is_nested || needs_other_digest
+        let needs_other_digest = self.digest.as_ref().is_some_and(|wanted| wanted.legacy_algorithms().any());
+        self.content.is_some() || self.opens_inner_archives() || needs_other_digest
+    }
+
+    /// Whether all inner archives are searched, or those that the pattern names.
+    pub fn opens_inner_archives(&self) -> bool {
+        self.is_nested || self.name.names_inner_archive()
     }
 
     pub(super) fn needs_content(&self) -> bool {
         self.content.is_some() || self.digest.is_some()
-    }
-}
-
-/// A digest, or its first digits.
-#[derive(Debug, Clone)]
-pub struct WantedDigest {
-    /// The name of the algorithm, such as `sha256`.
-    pub algorithm: &'static str,
-    digits: String,
-}
-
-impl WantedDigest {
-    /// Whether it is the start of this SHA-256.
-    pub fn is_sha256(&self, sha256: &[u8; 32]) -> bool {
-        let actual = sha256.iter().flat_map(|byte| [byte >> 4, byte & 0xf]).map(|digit| Some(u32::from(digit)));
-        let wanted = self.digits.chars().map(|digit| digit.to_digit(16));
-        self.algorithm == "sha256" && wanted.zip(actual).all(|(wanted, actual)| wanted == actual)
-    }
-
-    /// Whether it is among `digests`, each of which is an algorithm and its digits.
-    pub fn is_in(&self, mut digests: impl Iterator<Item = (&'static str, String)>) -> bool {
-        digests.any(|(algorithm, digits)| algorithm == self.algorithm && digits.starts_with(&self.digits))
-    }
-}
-
-impl FromStr for WantedDigest {
-    type Err = &'static str;
-
-    fn from_str(typed: &str) -> Result<Self, Self::Err> {
-        let typed = typed.trim().to_ascii_lowercase();
-        let by_length =
-            ALGORITHMS.into_iter().find(|(_, length)| *length == typed.len()).map_or("sha256", |(name, _)| name);
-        let (name, digits) = typed.split_once(':').unwrap_or((by_length, &typed));
-        let is_hexadecimal = digits.bytes().all(|digit| digit.is_ascii_hexdigit());
-        let fitting = ALGORITHMS
-            .into_iter()
-            .find(|(known, length)| *known == name && is_hexadecimal && (MIN_DIGITS..=*length).contains(&digits.len()));
-        let (algorithm, _) = fitting.ok_or("give the hexadecimal digits that sha256sum, sha1sum or md5sum prints")?;
-        Ok(Self { algorithm, digits: digits.to_owned() })
     }
 }

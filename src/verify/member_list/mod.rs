@@ -16,6 +16,7 @@ mod names;
 mod recorder;
 mod recording_sink;
 mod replay;
+mod spooled;
 mod summary;
 
 use std::fmt::Debug;
@@ -30,6 +31,7 @@ pub use name_filter::NameFilter;
 pub(crate) use recorder::MemberRecorder;
 pub(crate) use recording_sink::RecordingSink;
 pub use replay::{StoredList, StoredMember};
+pub use spooled::{SpooledMember, SpooledMembers};
 pub use summary::MemberTally;
 
 /// The version of the format. Raise it whenever a list would differ, including its findings.

@@ -161,7 +161,7 @@ impl MemberRecorder {
 
     fn publish(mut self, findings: Vec<StoredFinding>, file: ListedFile) {
         self.close_block();
-        let Ok(summary) = serde_json::to_vec(&Summary { tally: self.tally, findings }) else { return };
+        let Ok(summary) = serde_json::to_vec(&Summary { tally: self.tally.clone(), findings }) else { return };
         if self.closed.is_empty()
             && self.write(SUMMARY_TAG, &[&summary]).is_ok()
             && let Some(list) = self.list

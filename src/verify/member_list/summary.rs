@@ -4,6 +4,7 @@ use serde::{Deserialize, Serialize};
 use veritar_archive::{ExpectedContent, FileName};
 use veritar_core::code::{self, Severity};
 use veritar_core::{Depth, Entry, Finding, Location, SuffixRole, last_suffix_role};
+use veritar_history::SharedDirectory;
 use veritar_history::document::TextOrBytes;
 
 #[derive(Serialize, Deserialize)]
@@ -14,8 +15,11 @@ pub(super) struct Summary {
 }
 
 /// What a search needs to know of all members, including those that do not match.
-#[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct MemberTally {
+    /// The directory with all files. The lists of earlier releases lack it.
+    #[serde(default)]
+    pub shared: SharedDirectory,
     /// The modification time of the newest member, in seconds since 1970.
     pub newest: Option<i64>,
     /// The number of files that are named like archives.
@@ -28,6 +32,7 @@ impl MemberTally {
     /// Counts a member.
     pub fn add(&mut self, entry: &Entry<'_>) {
         self.newest = self.newest.max(Some(entry.mtime.seconds));
+        self.shared.add(entry);
         if !entry.kind.is_file() {
             return;
         }

@@ -39,7 +39,7 @@ use crate::records::data_key_path;
 use crate::salvaging::{damage_without_salvaging, read_to_salvage, salvage_context};
 use crate::settle::{ComparedRecords, ReadOutcome, RequiredEncryption, Unsettled, is_named_like_encrypted};
 use collector::FindingCollector;
-use non_archive::{about_decrypted, code_for_non_archive};
+use non_archive::{about_decrypted, code_for_non_archive, other_content};
 use secrets::CheckedSecrets;
 
 /// Reads `archive` and passes its members to `sink`.
@@ -304,11 +304,21 @@ impl ArchiveReader {
     /// Finds out how to read the content inside the layers. If it cannot be read, reports why and closes the layers.
     fn identify(&mut self, name: FileName<'_>) -> io::Result<()> {
         let Some(mut stack) = self.stack.take() else { return Ok(()) };
-        let may_hold_anything = name.promise() == ExpectedContent::Wrapped && !name.is_zip();
+        // A stream without a name is meant to be a backup.
+        let may_hold_anything = !name.without_layers().is_empty()
+            && !name.is_zip()
+            && matches!(name.promise(), ExpectedContent::Wrapped | ExpectedContent::Hint | ExpectedContent::Nothing);
         let name = if stack.formats.is_empty() { name } else { name.inside_layers() };
         self.is_by_duplicity = name.is_duplicity_archive();
         let layer = &mut *stack.layer;
         let kind = classify(name, layer.peek(HEAD_BYTES)?, ContentOrigin::Named);
+        let is_decrypted = stack.formats.iter().any(|format| format.can_encrypt());
+        // An encrypted export or script is more likely a backup than a report, and it can be checked.
+        let is_backup =
+            kind == ContentKind::Tar || (is_decrypted && matches!(kind, ContentKind::File(_) | ContentKind::Script));
+        if !stack.formats.is_empty() && !is_backup {
+            self.outcome.other_content = other_content(name, layer.peek(HEAD_BYTES)?);
+        }
 
         // A zip archive is defined by its end. Its start may be damaged, or may be a program that extracts it.
         let is_unrecognised = !matches!(kind, ContentKind::File(_) | ContentKind::Cpio | ContentKind::Tar);
@@ -329,7 +339,6 @@ impl ArchiveReader {
                 Some(_) if self.salvaged.is_some() && has_member(layer)? => ContentKind::Tar,
                 Some((code, message)) => {
                     let code = code_for_non_archive(code, kind, name);
-                    let is_decrypted = stack.formats.iter().any(|format| format.can_encrypt());
                     let message = if is_decrypted { about_decrypted(code, kind, message) } else { message };
                     let mut finding = Finding::new(code, Location::at(stack.depth, 0), message);
                     if !self.decodes_anything || self.salvage || stack.formats.is_empty() || kind == ContentKind::Empty
@@ -339,7 +348,8 @@ impl ArchiveReader {
                         return Ok(());
                     }
                     let is_data =
-                        matches!(kind, ContentKind::Ordinary | ContentKind::Unknown | ContentKind::Unsupported);
+                        matches!(kind, ContentKind::Ordinary | ContentKind::Unknown | ContentKind::Unsupported)
+                            || (kind == ContentKind::ShortText && self.outcome.other_content.is_some());
                     if may_hold_anything && (is_data || code == &code::SOURCE_OTHER_ARCHIVE) {
                         finding.severity = Severity::Warning;
                         finding.message = format!("the content was decoded, but not checked: {}", finding.message);

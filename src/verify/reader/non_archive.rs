@@ -1,8 +1,17 @@
 //! Describes content that is not an archive.
 
-use veritar_archive::{ContentKind, ContentOrigin, FileName, Treatment, treatment};
+use veritar_archive::{ContentKind, ContentOrigin, FileName, Treatment, classify, treatment};
 use veritar_core::DATA_KEY_SUFFIX;
 use veritar_core::code::{self, Code};
+
+use crate::settle::OtherContent;
+
+/// Decides whether a search would skip the decoded content that begins with `head`.
+pub(super) fn other_content(name: FileName<'_>, head: &[u8]) -> Option<OtherContent> {
+    let kind = classify(name, head, ContentOrigin::Found);
+    let is_skipped = treatment(kind, name.promise(), ContentOrigin::Found) == Treatment::Skip;
+    is_skipped.then(|| if name.has_layer_suffix() { OtherContent::WholeFile } else { OtherContent::StartOfFile })
+}
 
 /// Chooses the code for content that is not an archive. `detected` is the code from the detection of its format.
 ///

@@ -26,6 +26,8 @@ const WRAPPED_HEAD_BYTES: u64 = 1 << 20;
 pub(crate) enum FileKind {
     /// A backup, intact or not.
     Backup,
+    /// A compressed or encrypted file. Only reading it shows whether it is a backup.
+    Unconfirmed,
     /// Possibly the remains of a failed backup, such as an empty SQL file.
     Suspect,
     /// A file that describes backups, such as a checksum list, a report, a log or a PAR2 file.
@@ -34,15 +36,19 @@ pub(crate) enum FileKind {
     Other,
 }
 
-/// Decides the role of a file by its name or its first bytes.
-///
-/// # Errors
-/// Fails if the file cannot be read.
-pub(crate) fn kind_of(path: &ArchivePath) -> io::Result<FileKind> {
-    match kind_by_name(path) {
-        Some(kind) => Ok(kind),
-        None => kind_by_content(path),
-    }
+/// Says what a search does with a compressed file that holds no backup.
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
+pub(crate) enum OtherLayers {
+    #[default]
+    Skipped,
+    /// It is returned, so that its layers are verified.
+    Checked,
+}
+
+/// Whether the name or the first bytes of a file suggest a backup.
+pub(crate) fn may_be_backup(path: &ArchivePath) -> bool {
+    let kind = kind_by_name(path).or_else(|| kind_by_content(path, OtherLayers::Skipped).ok());
+    matches!(kind, Some(FileKind::Backup | FileKind::Unconfirmed))
 }
 
 /// Decides the role of a file without reading it, where that is possible.
@@ -94,7 +100,7 @@ pub(crate) fn is_named_like_record(path: &ArchivePath) -> bool {
 ///
 /// # Errors
 /// Fails if the file cannot be read.
-pub(crate) fn kind_by_content(path: &ArchivePath) -> io::Result<FileKind> {
+pub(crate) fn kind_by_content(path: &ArchivePath, other_layers: OtherLayers) -> io::Result<FileKind> {
     let name = lossy_name(path);
 
     let name = FileName::new(name.as_bytes());
@@ -102,6 +108,12 @@ pub(crate) fn kind_by_content(path: &ArchivePath) -> io::Result<FileKind> {
     match classify(name, &head, ContentOrigin::Found) {
         ContentKind::Script if name.promise() == ExpectedContent::Sql && ends_inside_rows(path, &head)? => {
             Ok(FileKind::Backup)
+        }
+        ContentKind::Layer if !name.inside_layers().promise().is_backup() => {
+            let is_checked = other_layers == OtherLayers::Checked && !name.is_log();
+            let is_read =
+                is_checked || kind_inside_layers(path, name.inside_layers(), ContentKind::Layer)? == FileKind::Backup;
+            Ok(if is_read { FileKind::Unconfirmed } else { FileKind::Other })
         }
         kind @ (ContentKind::Layer | ContentKind::PossibleLayer) => {
             kind_inside_layers(path, name.inside_layers(), kind)

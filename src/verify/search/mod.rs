@@ -21,14 +21,20 @@ use crate::records;
 use crate::split::SplitArchive;
 
 pub use exclusions::Exclusions;
-pub(crate) use kind::{FileKind, is_named_like_record, kind_by_content, kind_by_name, kind_of};
+use kind::{FileKind, OtherLayers, kind_by_content, kind_by_name};
 pub use kind::{HOLD_SUFFIX, has_archive_suffix};
+pub(crate) use kind::{is_named_like_record, may_be_backup};
 
 /// The result of a search for backups, and the state that is needed to continue it.
 #[derive(Default)]
 pub struct FoundArchives {
     /// The backups, in the order of their names.
     pub paths: Vec<ArchivePath>,
+    /// Those of `paths` whose layers may hold something other than a backup.
+    unconfirmed: BTreeSet<ArchivePath>,
+    /// The named directories that have only unconfirmed files, each with those files.
+    unconfirmed_directories: Vec<(ArchivePath, BTreeSet<ArchivePath>)>,
+    other_layers: OtherLayers,
     /// The files and directories that could not be read.
     pub errors: Vec<(ArchivePath, io::Error)>,
     /// The named directories that contain no backup.
@@ -81,6 +87,27 @@ impl FoundArchives {
         Self { is_strict, ..self }
     }
 
+    /// Also returns the compressed files that hold no backup, apart from logs, so that damage to them is noticed.
+    #[must_use]
+    pub fn checking_all_layers(self) -> Self {
+        Self { other_layers: OtherLayers::Checked, ..self }
+    }
+
+    /// Whether only reading one of the `paths` shows if it is a backup.
+    pub fn is_unconfirmed(&self, path: &ArchivePath) -> bool {
+        self.unconfirmed.contains(path)
+    }
+
+    /// Counts an unconfirmed file among the other files, because it is intact and no backup. It stays in `paths`.
+    pub fn add_other_file(&mut self, path: &ArchivePath) {
+        self.other_files.push(path.name());
+        for (directory, files) in &mut self.unconfirmed_directories {
+            if files.remove(path) && files.is_empty() {
+                self.empty_directories.push(directory.clone());
+            }
+        }
+    }
+
     /// Returns the exclusions, which also apply inside a backup directory.
     pub fn exclusions(&self) -> &Arc<Exclusions> {
         &self.exclusions
@@ -91,8 +118,9 @@ impl FoundArchives {
     /// A directory is searched recursively, in the order of the names. Any other path is taken as an archive. Objects
     /// that an earlier search found not to be archives are only read again if they have changed.
     pub fn at(self, paths: &[ArchivePath]) -> Self {
-        let Self { non_archives, exclusions, used_patterns, is_strict, own_rules, .. } = self;
-        let mut found = Self { non_archives, exclusions, used_patterns, is_strict, own_rules, ..Self::default() };
+        let Self { non_archives, exclusions, used_patterns, is_strict, own_rules, other_layers, .. } = self;
+        let mut found =
+            Self { non_archives, exclusions, used_patterns, is_strict, own_rules, other_layers, ..Self::default() };
         for path in without_later_parts(paths) {
             match path.file().map(std::fs::metadata) {
                 Some(Err(error)) => found.errors.push((path.clone(), error)),
@@ -200,12 +228,16 @@ impl FoundArchives {
     /// Searches a directory that the user named, and decides whether its suspect files count as backups.
     fn add_named_directory(&mut self, directory: &ArchivePath) {
         let (results_before, earlier_suspects) = (self.result_count(), self.suspects.len());
+        let earlier_paths = self.paths.len();
         let is_new = self.add_directory(directory, b"", Position::Ordinary);
-        let has_backups = self.result_count() > results_before;
+        let has_errors = self.errors.len() + earlier_paths > results_before;
+        let is_backup = |path: &ArchivePath| !self.is_unconfirmed(path) || may_be_backup(path);
+        let has_only_suspects =
+            self.suspects.len() > earlier_suspects && !has_errors && !self.paths[earlier_paths..].iter().any(is_backup);
 
         // If there is nothing else to restore, the suspect files were meant as the backups.
         let suspects = self.suspects.split_off(earlier_suspects);
-        if self.is_strict || !has_backups {
+        if self.is_strict || has_only_suspects {
             self.paths.extend(suspects);
         } else {
             self.other_files.extend(suspects.iter().map(ArchivePath::name));
@@ -213,6 +245,10 @@ impl FoundArchives {
         }
         if is_new && self.result_count() == results_before {
             self.empty_directories.push(directory.clone());
+        }
+        let new_paths = &self.paths[earlier_paths..];
+        if new_paths.iter().all(|path| self.is_unconfirmed(path)) {
+            self.unconfirmed_directories.push((directory.clone(), new_paths.iter().cloned().collect()));
         }
     }
 
@@ -283,6 +319,7 @@ impl FoundArchives {
         };
         // In a backup directory, suspect and unknown files are verified with the directory, so they are not listed.
         let lists_other_files = position == Position::Ordinary;
+        let other_layers = if lists_other_files { self.other_layers } else { OtherLayers::Skipped };
 
         // `veritar backup` can publish content that a search would otherwise skip, such as an export.
         let published: BTreeSet<Vec<u8>> = children
@@ -300,12 +337,17 @@ impl FoundArchives {
             if self.later_parts.remove(&child.path.name()) {
                 continue;
             }
-            match self.kind_with_parts(&child.path) {
+            match self.kind_with_parts(&child.path, other_layers) {
                 Ok(FileKind::Backup) => {
                     has_sql_dump |= FileName::new(&child.name).promise() == ExpectedContent::Sql;
                     self.paths.push(child.path);
                 }
                 Ok(_) if published.contains(&child.name) => self.paths.push(child.path),
+                Ok(FileKind::Unconfirmed) => {
+                    has_sql_dump |= FileName::new(&child.name).promise() == ExpectedContent::Sql;
+                    self.unconfirmed.insert(child.path.clone());
+                    self.paths.push(child.path);
+                }
                 Ok(FileKind::Suspect) if lists_other_files => suspects.push(child.path),
                 Ok(FileKind::Other) if lists_other_files => self.other_files.push(child.path.name()),
                 Ok(_) if child.name == records::POSTGRES_MANIFEST.as_bytes() => self.manifests.push(child.path),
@@ -320,11 +362,11 @@ impl FoundArchives {
     }
 
     /// Decides the role of a file. If it is the first part of a split backup, the later parts are remembered.
-    fn kind_with_parts(&mut self, path: &ArchivePath) -> io::Result<FileKind> {
+    fn kind_with_parts(&mut self, path: &ArchivePath, other_layers: OtherLayers) -> io::Result<FileKind> {
         let split = SplitArchive::with_counter(path);
         let is_known_backup = split.as_ref().is_some_and(SplitArchive::is_known_backup);
-        let kind = if is_known_backup { FileKind::Backup } else { self.kind_of(path)? };
-        if kind == FileKind::Backup
+        let kind = if is_known_backup { FileKind::Backup } else { self.kind_of(path, other_layers)? };
+        if matches!(kind, FileKind::Backup | FileKind::Unconfirmed)
             && let Some(split) = split.or_else(|| SplitArchive::without_counter(path))
         {
             self.later_parts.extend(later_part_names(&split));
@@ -333,12 +375,12 @@ impl FoundArchives {
     }
 
     /// Decides the role of a file, and remembers the objects that are not archives.
-    fn kind_of(&mut self, path: &ArchivePath) -> io::Result<FileKind> {
+    fn kind_of(&mut self, path: &ArchivePath, other_layers: OtherLayers) -> io::Result<FileKind> {
         match kind_by_name(path) {
             Some(kind) => Ok(kind),
             None if self.non_archives.contains(path) => Ok(FileKind::Other),
             None => {
-                let kind = kind_by_content(path)?;
+                let kind = kind_by_content(path, other_layers)?;
                 if kind == FileKind::Other && path.file().is_none() {
                     self.non_archives.insert(path.clone());
                 }

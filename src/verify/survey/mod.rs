@@ -1,6 +1,7 @@
 //! Collects what only some commands ask of a verification: the paths of `--require`, and the overview of `show`.
 
 mod cluster;
+mod inner_required;
 mod required;
 mod sizes;
 
@@ -11,6 +12,7 @@ use required::RequiredPaths;
 use sizes::Sizes;
 
 pub use cluster::ClusterObjects;
+pub(crate) use inner_required::{InnerMatch, InnerRequirements};
 pub use sizes::SizedPath;
 pub use veritar_rule::RequiredPattern;
 
@@ -153,6 +155,19 @@ impl Survey {
         self.recorded.add_file(path, bytes > 0);
     }
 
+    /// Adds what the inner archive at `path` has of the required files.
+    pub(crate) fn add_inner(&mut self, path: &[u8], matches: &[InnerMatch]) {
+        for inner in matches {
+            self.required.add_inner(&normalized(path), inner);
+            self.recorded.add_inner(&normalized(path), inner);
+        }
+    }
+
+    /// Returns what this archive has of the files that the archive around it requires.
+    pub(crate) fn answer(&self, requirements: &InnerRequirements) -> Vec<InnerMatch> {
+        requirements.matches(self.recorded.presences())
+    }
+
     /// Says that the members so far only hold the files that a restore creates.
     pub(crate) fn forget_members(&mut self) {
         self.recorded.clear();
@@ -179,7 +194,7 @@ impl Survey {
     /// Returns a warning if a limit or an error has kept some facts out.
     pub(crate) fn add_facts(&self, facts: &mut veritar_history::Facts) -> Option<SkippedCheck> {
         if facts.duplicity.as_ref().is_none_or(|chain| chain.bytes.is_some()) {
-            facts.required = self.recorded.matches();
+            facts.required = self.recorded.matches(facts.census.as_ref().is_none_or(|census| census.is_confidential));
         }
         if self.wants_swarm_settings { self.cluster.as_ref()?.add_settings(facts).err() } else { None }
     }

@@ -2,9 +2,11 @@
 
 use std::collections::HashSet;
 
-use veritar_core::{Entry, EntryKind, Finding, Location, clipped_path, code, escaped_short, normalized};
-use veritar_history::{RequiredFiles, RequiredMatches};
+use veritar_core::{Entry, EntryKind, Finding, Location, clipped_path, code, escaped, escaped_short, normalized};
+use veritar_history::{RequiredFiles, RequiredMatches, advice_for_required, stable_path};
 use veritar_rule::{RequiredMatcher, RequiredPattern};
+
+use super::inner_required::{InnerMatch, Presence};
 
 /// With more empty files than this, no hard link counts as content.
 const MAX_EMPTY_FILES: usize = 1 << 20;
@@ -13,6 +15,8 @@ struct Requirement {
     pattern: RequiredPattern,
     matches: RequiredMatches,
     first_match: Option<String>,
+    /// The pattern for the first match with content, with its directory.
+    whole_pattern: Option<String>,
 }
 
 pub(super) struct RequiredPaths {
@@ -25,7 +29,12 @@ pub(super) struct RequiredPaths {
 impl RequiredPaths {
     pub(super) fn new(patterns: Vec<RequiredPattern>) -> Self {
         let matcher = RequiredMatcher::new(&patterns);
-        let requirement = |pattern| Requirement { pattern, matches: RequiredMatches::default(), first_match: None };
+        let requirement = |pattern| Requirement {
+            pattern,
+            matches: RequiredMatches::default(),
+            first_match: None,
+            whole_pattern: None,
+        };
         Self { requirements: patterns.into_iter().map(requirement).collect(), matcher, empty: HashSet::new() }
     }
 
@@ -49,16 +58,45 @@ impl RequiredPaths {
         if !has_content && self.empty.len() < MAX_EMPTY_FILES {
             self.empty.insert(self.hash(path));
         }
+        // An inner archive stands for the files in it, so it only has content once those are found.
+        for index in self.matcher.matches_of_archive(path) {
+            let Some(requirement) = self.requirements.get_mut(index) else { continue };
+            requirement.matches.add(clipped_path(path), false);
+        }
         for index in self.matcher.matches(path) {
             let Some(requirement) = self.requirements.get_mut(index) else { continue };
             let path = clipped_path(path);
             requirement.first_match.get_or_insert_with(|| escaped_short(path));
             requirement.matches.add(path, has_content && requirement.pattern.accepts_content_of(path));
+            if has_content {
+                requirement.whole_pattern.get_or_insert_with(|| with_directory(requirement.pattern.as_str(), path));
+            }
         }
     }
 
+    pub(super) fn add_inner(&mut self, path: &[u8], inner: &InnerMatch) {
+        for requirement in self.requirements.iter_mut().filter(|own| own.pattern.as_str() == inner.pattern) {
+            match &inner.presence {
+                Presence::Present(pattern) => {
+                    requirement.matches.add(path, true);
+                    requirement.whole_pattern = Some(pattern.clone());
+                }
+                Presence::Deeper(pattern) => requirement.matches.inner_pattern = Some(pattern.clone()),
+                Presence::Absent => {}
+            }
+        }
+    }
+
+    pub(super) fn presences(&self) -> impl Iterator<Item = Presence> {
+        self.requirements.iter().map(|own| match (&own.whole_pattern, &own.matches.inner_pattern) {
+            (Some(pattern), _) if !own.matches.present.is_empty() => Presence::Present(pattern.clone()),
+            (_, Some(pattern)) => Presence::Deeper(pattern.clone()),
+            _ => Presence::Absent,
+        })
+    }
+
     pub(super) fn add_unchanged(&mut self, path: &[u8]) {
-        for index in self.matcher.matches(path) {
+        for index in [self.matcher.matches(path), self.matcher.matches_of_archive(path)].concat() {
             let Some(requirement) = self.requirements.get_mut(index) else { continue };
             requirement.matches.unchanged.add(clipped_path(path));
         }
@@ -73,10 +111,17 @@ impl RequiredPaths {
         *self = Self::new(self.requirements.drain(..).map(|own| own.pattern).collect());
     }
 
-    pub(super) fn matches(&self) -> RequiredFiles {
+    /// Returns what a record keeps. It has no names if they are confidential.
+    pub(super) fn matches(&self, is_confidential: bool) -> RequiredFiles {
         let mut files = RequiredFiles::default();
         for requirement in &self.requirements {
-            files.insert(requirement.pattern.as_str(), requirement.matches.clone());
+            let mut matches = requirement.matches.clone();
+            if !matches.present.is_empty() {
+                matches.inner_pattern = None;
+            } else if is_confidential {
+                matches.forget_names();
+            }
+            files.insert(requirement.pattern.as_str(), matches);
         }
         files
     }
@@ -84,6 +129,16 @@ impl RequiredPaths {
     pub(super) fn check(&self) -> (usize, Vec<Finding>) {
         let unmet = self.requirements.iter().filter(|requirement| requirement.matches.present.is_empty());
         (self.requirements.len(), unmet.map(Requirement::finding).collect())
+    }
+}
+
+/// Returns `etc/ssl` for the pattern `ssl` and the path `etc/ssl/key.pem`. Any other kind of pattern stays as it is.
+fn with_directory(pattern: &str, path: &[u8]) -> String {
+    let path = escaped(stable_path(path).as_bytes()).to_string();
+    let components: Vec<&str> = path.split('/').collect();
+    match components.iter().position(|component| *component == pattern) {
+        Some(position) => components[..=position].join("/"),
+        None => pattern.to_owned(),
     }
 }
 
@@ -95,7 +150,12 @@ impl Requirement {
             None => format!("--require {pattern} matches no member"),
         };
         let mut fix = "Check what the backup job packs. `veritar list` shows the paths in the archive.".to_owned();
-        if self.first_match.is_none() && pattern.trim_end_matches('/').contains('/') && !pattern.starts_with("**") {
+        if let Some(advice) = advice_for_required(self.pattern.as_str(), self.matches.inner_pattern.as_deref()) {
+            fix = advice;
+        } else if self.first_match.is_none()
+            && pattern.trim_end_matches('/').contains('/')
+            && !pattern.starts_with("**")
+        {
             fix += " A pattern with a slash starts at the top of the archive, unless it begins with `**/`.";
         }
         let mut finding = Finding::new(&code::RULE_MISSING, Location::whole(), message);

@@ -127,6 +127,9 @@ impl Verifier<'_> {
         self.has_encrypted_members |= result.is_encrypted;
         self.counts += result.counts;
         self.unlisted.merge(&result.unlisted);
+        if let Some(survey) = &mut self.survey {
+            survey.add_inner(path, &result.required);
+        }
         if self.single_file.is_some() {
             self.purposes.set_only_file(&result);
         }

@@ -230,6 +230,7 @@ impl<'s> Verifier<'s> {
         self.facts.set_survey(&request, self.single_file.is_some());
         self.content_check.limit_decryption(request.max_failed_decryptions);
         self.secret_members.is_skipped = request.skips_secrets;
+        self.content_check.required = request.required.iter().chain(&request.recorded).cloned().collect();
         self.survey = Survey::of(request);
     }
 

@@ -20,6 +20,7 @@ use super::backup::{self, Backup, Condition};
 use super::chain_gaps::{self, ChainGap};
 use super::cluster_signs::ClusterSign;
 use super::grouping::Group;
+use super::series_details::SeriesDetails;
 use super::trends::{self, Decline, PERCENT};
 use super::{Series, contents, frozen, lost_files, mounts};
 use crate::details::Details;
@@ -53,9 +54,11 @@ pub(super) fn check_series(
     options: &AuditOptions,
     details: &dyn Details,
 ) -> Option<Series> {
-    let censuses = &|index| details.census(index);
     let options = &*options.for_series(group.table);
     let backups = backup::oldest_first(group, options);
+    let compared = contents::compared(&backups, records);
+    let details = &SeriesDetails::new(details, &compared);
+    let censuses = &|index| details.census(index);
     let runs = match group.inner_runs() {
         Some(times) => times.into_iter().map(|time| SeriesPosition { numbered: None, taken: Some(time) }).collect(),
         None => backups.iter().map(Backup::position).collect(),
@@ -64,8 +67,8 @@ pub(super) fn check_series(
     let mut checks = Checks::new(group, &backups, schedule.as_ref(), records, observed, options);
 
     let evidence = match backups.iter().enumerate().rfind(|(_, backup)| !backup.is_deleted) {
-        Some((_, newest)) if group.is_unread => {
-            checks.check_unread(newest);
+        Some((position, newest)) if group.is_unread => {
+            checks.check_unread(position, newest);
             None
         }
         Some((position, newest)) => checks.check_newest(position, newest, sign),
@@ -75,7 +78,6 @@ pub(super) fn check_series(
         }
     };
     checks.check_statements(details);
-    let compared = contents::compared(&backups, records);
     let indexes: Vec<_> = compared.iter().filter_map(|backup| Some((backup.record?, backup.start()))).collect();
     let choices = options.items.for_series(|name| group.is_meant_by(name));
     let mut losses = losses::find(&indexes, records, censuses, &choices);
@@ -478,7 +480,11 @@ impl<'a> Checks<'a> {
     }
 
     /// Checks the age and the file size of a backup whose format veritar cannot read.
-    fn check_unread(&mut self, newest: &Backup) {
+    fn check_unread(&mut self, position: usize, newest: &Backup) {
+        if newest.record.is_some() {
+            self.check_condition(position, newest);
+        }
+        self.report_older_failures(position);
         if self.check_age(newest).is_some() {
             self.report_missed();
         }

@@ -3,6 +3,7 @@
 mod directory;
 mod patterns;
 mod since;
+mod top_directory;
 
 use std::cell::RefCell;
 use std::ffi::OsString;
@@ -15,6 +16,7 @@ use std::sync::Arc;
 use clap::{Args as ClapArgs, ValueEnum, ValueHint};
 use veritar_audit::CatalogEntry;
 use veritar_core::{ArchiveCondition, Entry, code};
+use veritar_history::SharedDirectory;
 use veritar_io::ArchivePath;
 use veritar_report::{Compared, ComparedSides, DiffResult, write_diff, write_diff_document};
 use veritar_verify::{
@@ -88,6 +90,11 @@ pub(crate) struct Diff {
     /// short form --exclude, for the files that the backup leaves out on purpose.
     #[arg(long = "exclude-member", visible_alias = "exclude", value_name = "PATTERN")]
     pub(crate) exclude: Vec<String>,
+    /// Compare what is below the first N directories of each archive
+    ///
+    /// Use this if each archive has all its files in a directory with a date or a random name.
+    #[arg(long, value_name = "N", default_value = "0", hide_default_value = true, hide_short_help = true)]
+    strip_components: usize,
     /// Output format
     #[arg(long, value_name = "FORMAT", default_value = "text")]
     pub(crate) format: ReportFormat,
@@ -154,6 +161,11 @@ pub(crate) fn run(args: &Diff) -> Result<Exit, CliError> {
         unchanged_to: None,
     };
     let (exit, archives) = match archive_and_directory {
+        Some(_) if args.strip_components > 0 => {
+            return Err(CliError::Usage(
+                "--strip-components needs two archives; with a directory, use --prefix".to_owned(),
+            ));
+        }
         Some((archive, directory)) => (directory::run(reader, archive, directory, &filter)?, 1),
         None => (compare_sides(reader, &filter)?, 2),
     };
@@ -175,9 +187,9 @@ fn compare_sides(mut reader: SideReader<'_>, filter: &PathFilter) -> Result<Exit
     // A receipt has only one digest of all members, so the other side is reduced to the same digest.
     if let Some(receipt) = old.summary().or(new.summary()) {
         let compares_everything = args.ignore.is_empty() && args.only.is_empty() && args.exclude.is_empty();
-        if !compares_everything {
-            let message = "a receipt does not list the members; --ignore-property, --only and --exclude-member need \
-                           two archives or listings";
+        if !compares_everything || args.strip_components > 0 {
+            let message = "a receipt does not list the members; --strip-components, --ignore-property, --only and \
+                           --exclude-member need two archives or listings";
             return Err(CliError::Usage(message.to_owned()));
         }
         let old = reader.content(old, receipt.hashes)?;
@@ -187,15 +199,30 @@ fn compare_sides(mut reader: SideReader<'_>, filter: &PathFilter) -> Result<Exit
     }
 
     let comparison = Rc::new(RefCell::new(MemberComparison::new(ignored(args), reader.options.limits.compared_bytes)));
-    if !reader.members(old, |member| comparison.borrow_mut().add_old(member))? {
+    let mut shared = <[SharedDirectory; 2]>::default();
+    let below_top = |member: ComparedMember<'static>, shared: &mut SharedDirectory| {
+        shared.add(&Entry::new(&member.path, member.kind));
+        top_directory::stripped(member, args.strip_components)
+    };
+    let add_old = |member| below_top(member, &mut shared[0]).map_or(Ok(()), |old| comparison.borrow_mut().add_old(old));
+    if !reader.members(old, add_old)? {
         return Ok(reader.exit);
     }
     reader.unchanged_to = Some(Rc::clone(&comparison));
-    if !reader.members(new, |member| comparison.borrow_mut().add_new(member))? {
+    let add_new = |member| below_top(member, &mut shared[1]).map_or(Ok(()), |new| comparison.borrow_mut().add_new(new));
+    if !reader.members(new, add_new)? {
         return Ok(reader.exit);
     }
+    if shared.iter().any(|shared| top_directory::is_ambiguous(shared, args.strip_components)) {
+        let message = "--strip-components: the files of an archive do not all share that many directories; use fewer";
+        return Err(CliError::Usage(message.to_owned()));
+    }
     let differences = comparison.take().finish(filter);
-    show(Compared::Members(&differences), &reader)
+    let exit = show(Compared::Members(&differences), &reader)?;
+    if args.strip_components == 0 && exit != Exit::Pass {
+        top_directory::suggest_stripping(&shared);
+    }
+    Ok(exit)
 }
 
 /// Returns the archive and the directory if one of the arguments is a directory, and `None` if neither is.
@@ -440,7 +467,9 @@ impl SideReader<'_> {
         let _bar = Bar::start(self.args.reading.effort.shows_progress(), &name, &BatchProgress::of(&options.progress));
         let inside = options::inside(&self.args.reading);
         let add_unchanged = |path: &[u8]| {
-            if let Some(comparison) = &self.unchanged_to {
+            if let Some(comparison) = &self.unchanged_to
+                && let Some(path) = top_directory::stripped_path(path, self.args.strip_components)
+            {
                 comparison.borrow_mut().add_unchanged(path);
             }
         };

@@ -4,8 +4,8 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use jiff::Timestamp;
 use veritar_audit::in_series;
-use veritar_core::ArchiveCondition;
-use veritar_history::Grouping;
+use veritar_core::{ArchiveCondition, Entry};
+use veritar_history::{Grouping, SharedDirectory, TopDirectory};
 use veritar_io::ArchivePath;
 use veritar_report::FoundMember;
 use veritar_verify::Hit;
@@ -18,15 +18,70 @@ pub(super) struct SearchedArchive {
     pub(super) found: ArchiveMembers,
 }
 
+impl SearchedArchive {
+    /// Returns the directory with all files. If a stored list lacks it, that of the matches takes its place.
+    fn shared_directory(&self) -> Option<String> {
+        self.found.shared.path().or_else(|| {
+            let mut shared = SharedDirectory::default();
+            for (hit, _) in &self.found.members {
+                shared.add(&Entry::new(&hit.member.path, hit.member.kind));
+            }
+            shared.path()
+        })
+    }
+}
+
+/// How the archives relate to the others of their series.
+#[derive(Default)]
+pub(super) struct Succession {
+    /// The next archive, by the name of each.
+    successors: BTreeMap<String, Successor>,
+    /// The path without dates and random words, for each path that has some.
+    stable_paths: BTreeMap<Vec<u8>, Vec<u8>>,
+}
+
+impl Succession {
+    fn add_stable_paths(&mut self, series: &[&SearchedArchive]) {
+        let top =
+            TopDirectory::of_series(&Vec::from_iter(series.iter().filter_map(|archive| archive.shared_directory())));
+        for (hit, _) in series.iter().flat_map(|archive| &archive.found.members) {
+            let stable = top.stable_path(hit.undated_path.as_deref().unwrap_or(&hit.member.path));
+            if *stable != *hit.member.path {
+                self.stable_paths.entry(hit.member.path.to_vec()).or_insert_with(|| stable.into_owned());
+            }
+        }
+    }
+
+    /// Keeps the paths apart that one archive has side by side, such as the inner archives of several days.
+    fn remove_ambiguous_paths(&mut self, archives: &[SearchedArchive]) {
+        let mut ambiguous = BTreeSet::new();
+        for archive in archives {
+            let mut paths = BTreeMap::new();
+            for (Hit { member, .. }, _) in &archive.found.members {
+                if let Some(stable) = self.stable_paths.get(&*member.path)
+                    && paths.insert(stable, &member.path).is_some_and(|other| *other != member.path)
+                {
+                    ambiguous.insert(stable.clone());
+                }
+            }
+        }
+        self.stable_paths.retain(|_, stable| !ambiguous.contains(stable));
+    }
+
+    fn identity<'a>(&'a self, found: &'a FoundMember) -> &'a [u8] {
+        self.stable_paths.get(&*found.member.path).map_or(&*found.member.path, Vec::as_slice)
+    }
+}
+
 /// The archive that follows another one in its series.
-pub(super) struct Successor {
+struct Successor {
     name: String,
     proves_absence: bool,
     unchanged: BTreeSet<Vec<u8>>,
 }
 
-/// Sorts the archives from the oldest to the newest. Returns the next archive of its series for the name of each.
-pub(super) fn put_in_order(archives: &mut [SearchedArchive], grouping: &Grouping) -> BTreeMap<String, Successor> {
+/// Sorts the archives from the oldest to the newest.
+pub(super) fn put_in_order(archives: &mut [SearchedArchive], grouping: &Grouping) -> Succession {
     // An archive that was named twice is grouped once, so that it does not follow itself.
     let by_path: BTreeMap<&ArchivePath, &SearchedArchive> =
         archives.iter().map(|archive| (&archive.path, archive)).collect();
@@ -34,8 +89,10 @@ pub(super) fn put_in_order(archives: &mut [SearchedArchive], grouping: &Grouping
     let newest_member = |path: &ArchivePath| Timestamp::from_second(by_path.get(path)?.found.newest?).ok();
 
     let mut ages = BTreeMap::new();
-    let mut successors = BTreeMap::new();
+    let mut succession = Succession::default();
     for series in in_series(&paths, grouping, |index| newest_member(paths.get(index)?)) {
+        succession
+            .add_stable_paths(&Vec::from_iter(series.iter().filter_map(|member| by_path.get(member.archive).copied())));
         // The times only interleave the series. They must not change the order within one.
         let mut time = None;
         for (position, member) in series.iter().enumerate() {
@@ -49,34 +106,44 @@ pub(super) fn put_in_order(archives: &mut [SearchedArchive], grouping: &Grouping
                 proves_absence: found.condition == ArchiveCondition::Intact && !found.may_have_others,
                 unchanged: found.unchanged.clone(),
             };
-            successors.insert(member.archive.name(), successor);
+            succession.successors.insert(member.archive.name(), successor);
         }
     }
     archives.sort_by_key(|archive| ages.get(&archive.path).copied());
-    successors
+    succession.remove_ambiguous_paths(archives);
+    succession
 }
 
 /// Returns the members of all archives, sorted by path and then by age. `archives` must be sorted by age.
-pub(super) fn history(archives: Vec<SearchedArchive>, successors: &BTreeMap<String, Successor>) -> Vec<FoundMember> {
-    let mut members = sorted_members(archives);
-    for versions in members.chunk_by_mut(|left, right| left.member.path == right.member.path) {
-        mark_removals(versions, successors);
+pub(super) fn history(archives: Vec<SearchedArchive>, succession: &Succession) -> Vec<FoundMember> {
+    let mut members = sorted_members(archives, succession);
+    for versions in members.chunk_by_mut(|left, right| succession.identity(left) == succession.identity(right)) {
+        versions[0].is_first = true;
+        mark_removals(versions, &succession.successors);
     }
     members
 }
 
-fn sorted_members(archives: Vec<SearchedArchive>) -> Vec<FoundMember> {
+fn sorted_members(archives: Vec<SearchedArchive>, succession: &Succession) -> Vec<FoundMember> {
     let mut members = Vec::new();
     for SearchedArchive { path, found } in archives {
         let archive = path.name();
         for (Hit { member, line, .. }, decoded) in found.members {
             let lacks_digest = (found.is_listing || line.is_some()) && !member.is_comparable();
             let archive = archive.clone();
-            members.push(FoundMember { archive, member, line, decoded, lacks_digest, removed_in: None });
+            members.push(FoundMember {
+                archive,
+                member,
+                line,
+                decoded,
+                lacks_digest,
+                is_first: false,
+                removed_in: None,
+            });
         }
     }
     // The sort is stable, so members with the same path stay in the order of their archives.
-    members.sort_by(|left, right| left.member.path.cmp(&right.member.path));
+    members.sort_by(|left, right| succession.identity(left).cmp(succession.identity(right)));
     // If an archive has several members with the same path, only the last is kept, as in an extraction.
     members.dedup_by(|later, earlier| {
         let is_replaced = later.archive == earlier.archive && later.member.path == earlier.member.path;

@@ -7,9 +7,10 @@ use std::sync::Arc;
 
 use veritar_audit::CatalogEntry;
 use veritar_core::{
-    ArchiveCondition, Charset, CharsetGuesser, Entry, EntryKind, KnownSecrets, SecretProvider as _, known_size,
+    ArchiveCondition, Charset, CharsetGuesser, Entry, EntryKind, KnownSecrets, inner_archive_splits, known_size,
     normalized,
 };
+use veritar_history::SharedDirectory;
 use veritar_io::ArchivePath;
 use veritar_report::DecodedNames;
 use veritar_verify::{
@@ -70,6 +71,8 @@ pub(super) struct ArchiveMembers {
     pub(super) charset: Option<Charset>,
     /// The modification time of the newest member, matching or not, in seconds since 1970.
     pub(super) newest: Option<i64>,
+    /// The directory with all files, matching or not.
+    pub(super) shared: SharedDirectory,
     pub(super) suggestion: Option<Suggestion>,
     /// The estimated memory that `members` takes.
     pub(super) bytes: u64,
@@ -195,21 +198,18 @@ impl MemberSearch {
     ) -> Result<(Unreported<()>, ArchiveMembers), CliError> {
         let mut found = ArchiveMembers { charset, may_have_others: true, ..ArchiveMembers::default() };
         let new_sink = |_: &_| {
-            // Without a secret, an encrypted member is reported as not searched.
-            let mut secrets = KnownSecrets::default();
-            if self.query.is_nested {
-                secrets.passphrases = (&self.secrets).passphrases().unwrap_or_default();
-                secrets.secret_keys = (&self.secrets).secret_keys().unwrap_or_default();
-            }
+            let secrets = match self.query.opens_inner_archives() {
+                true => inspect::inner_secrets(&mut &self.secrets),
+                false => KnownSecrets::default(),
+            };
             DeepSearch::new(Arc::clone(&self.query), charset, options, secrets)
         };
         let finish = |search: DeepSearch| {
             let results = search.finish();
-            let further_gaps = results.gap_count.saturating_sub(results.gaps.len() as u64);
             found.charge(results.bytes, options.limits.compared_bytes);
-            (found.newest, found.unopened, found.gaps) = (results.newest, results.unopened, results.gaps);
+            (found.newest, found.unopened, found.shared) = (results.newest, results.unopened, results.shared);
             (found.unsearchable, found.replaced) = (results.unsearchable, results.replaced);
-            found.gaps.extend((further_gaps > 0).then(|| format!("{further_gaps} more of its members")));
+            found.gaps = results.gaps.into_messages();
             for hit in results.hits {
                 let decoded = charset
                     .and_then(|charset| DecodedNames::of(&Entry::new(&hit.member.path, hit.member.kind), charset));
@@ -249,7 +249,8 @@ impl MemberSearch {
             // A listing does not name the unchanged files that such a directory of an incremental archive has.
             found.may_have_others |= entry.kind == EntryKind::Directory && entry.stored_size > 0;
             found.condition = found.condition.max(origin.condition);
-            let lacks_digest = wanted.is_some_and(|wanted| wanted.algorithm != "sha256" || digests.sha256.is_none());
+            let lacks_digest =
+                wanted.is_some_and(|wanted| wanted.legacy_algorithms().any() || digests.sha256.is_none());
             if lacks_digest && entry.kind.is_file() && entry.size > 0 && found.gaps.is_empty() {
                 found.gaps.push("its files, because a listing can only be searched by the SHA-256 in it".to_owned());
             }
@@ -286,7 +287,7 @@ impl MemberSearch {
         // A compressed member can hide a content, but no name.
         let wrapped = if self.query.digest.is_some() { tally.wrapped } else { 0 };
         let unopened = tally.archives.saturating_add(wrapped);
-        ArchiveMembers { newest: tally.newest, unopened, link_targets: HashMap::new(), ..found }
+        ArchiveMembers { newest: tally.newest, shared: tally.shared, unopened, link_targets: HashMap::new(), ..found }
     }
 
     /// Returns the member if its header matches. Other members only contribute to the suggestion.
@@ -299,7 +300,13 @@ impl MemberSearch {
         let decoded = found.charset.and_then(|charset| charset.decode(&path));
         let decoded = decoded.as_ref().map(String::as_bytes);
         let matches = self.query.name.matches(&path) || decoded.is_some_and(|path| self.query.name.matches(path));
-        if !matches {
+        // A listing can have the members of inner archives.
+        let is_inner_match = || {
+            inner_archive_splits(&path).any(|(archive, member)| {
+                has_archive_suffix(&String::from_utf8_lossy(archive)) && self.query.name.matches(member)
+            })
+        };
+        if !(matches || (found.is_listing && is_inner_match())) {
             if found.members.is_empty() && self.query.digest.is_none() {
                 self.wider_patterns.improve(&mut found.suggestion, decoded.unwrap_or(&path));
             }
@@ -322,7 +329,7 @@ impl MemberSearch {
 
     fn has_wanted_digest(&self, digests: Option<Digests>) -> bool {
         let sha256 = digests.and_then(|digests| digests.sha256);
-        self.query.digest.as_ref().is_none_or(|wanted| sha256.is_some_and(|sha256| wanted.is_sha256(&sha256)))
+        self.query.digest.as_ref().is_none_or(|wanted| sha256.is_some_and(|sha256| wanted.has_sha256(&sha256)))
     }
 
     /// Adds a member whose header matches, unless it has another digest or needs too much memory.
@@ -345,7 +352,7 @@ impl MemberSearch {
             if has_digest {
                 found.link_targets.insert(member.path.to_vec(), found.members.len());
             }
-            found.members.push((Hit { member, line: None, is_nested: false }, names));
+            found.members.push((Hit { member, line: None, is_nested: false, undated_path: None }, names));
         }
     }
 

@@ -1,6 +1,7 @@
 //! `veritar find`: shows which archives contain a member, and when that member changed.
 
 mod bounds;
+mod digests;
 mod history;
 mod member_search;
 mod suggestion;
@@ -8,7 +9,7 @@ mod suggestion;
 use std::ffi::OsString;
 use std::io::Write as _;
 use std::ops::ControlFlow;
-use std::path::Path;
+use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
@@ -17,9 +18,7 @@ use clap::{Args as ClapArgs, ValueEnum, ValueHint};
 use veritar_core::{ArchiveCondition, counted_as, escaped_message, escaped_short};
 use veritar_io::ArchivePath;
 use veritar_report::{FoundMember, TextWriter as _, write_found, write_found_document, write_found_lines};
-use veritar_verify::{
-    FoundArchives, MemberBounds, NameFilter, NamePattern, Progress, Query, WantedDigest, has_archive_suffix,
-};
+use veritar_verify::{FoundArchives, MemberBounds, NameFilter, NamePattern, Progress, Query, has_archive_suffix};
 
 use crate::cli::args::archive_path::path_parser;
 use crate::cli::args::results::ResultsArgs;
@@ -67,8 +66,8 @@ pub(crate) struct FindArgs {
     ///
     /// The wildcards are `*`, `?`, `[…]`, `{a,b}` and `**`, as in rule files. A pattern without a slash matches a name
     /// in any directory. A pattern must match the complete name. To search for a part of a name, write `*word*`. You
-    /// can copy names from the output of `veritar list`. With --content, --digest, a time or a size, you can leave the
-    /// pattern out.
+    /// can copy names from the output of `veritar list`, including `inner.tar!file`. With --content, --digest, a time
+    /// or a size, you can leave the pattern out.
     #[arg(value_name = "PATTERN")]
     pattern: OsString,
     /// Archives, saved listings or directories to search
@@ -89,11 +88,12 @@ pub(crate) struct FindArgs {
     /// byte order mark, and the character set of --charset.
     #[arg(long, value_name = "REGEX", alias = "grep", allow_hyphen_values = true)]
     content: Option<String>,
-    /// Find files with this SHA-256, SHA-1 or MD5
+    /// Find files with this SHA-256, SHA-1 or MD5 (repeatable)
     ///
-    /// For SHA-256, the first eight digits are enough.
-    #[arg(long, value_name = "HEX")]
-    digest: Option<WantedDigest>,
+    /// For SHA-256, the first eight digits are enough. You can also give a file with up to a million digests, one in
+    /// each line, such as the output of `sha256sum`.
+    #[arg(long, value_name = "HEX|FILE")]
+    digest: Vec<PathBuf>,
     /// Also search inner archives, compressed members and documents
     ///
     /// In a document, the names of sheets and the targets of links are not searched. The dates and numbers of an XLSX
@@ -135,7 +135,7 @@ impl FindArgs {
             .and_then(ArchivePath::file)
             .is_some_and(|next| next.is_file() && next.extension() == first.extension());
         let is_archive = first.is_file() && (has_sibling || has_archive_suffix(&self.pattern.to_string_lossy()));
-        if (self.content.is_some() || self.digest.is_some() || bounds.is_set())
+        if (self.content.is_some() || !self.digest.is_empty() || bounds.is_set())
             && (self.archives.is_empty() || first.is_dir() || is_archive)
         {
             if first.is_dir() && first.components().count() == 1 && !self.archives.is_empty() {
@@ -162,7 +162,7 @@ impl FindArgs {
             .map_err(|invalid| CliError::Usage(invalid.to_string()))?;
         let content = self.content.as_ref().map(|typed| Query::expression(typed, self.ignore_case)).transpose();
         let content = content.map_err(|invalid| CliError::Usage(format!("--content: {invalid}")))?;
-        Ok(Query { name, content, digest: self.digest.clone(), is_nested: self.nested, bounds })
+        Ok(Query { name, content, digest: digests::read(&self.digest)?, is_nested: self.nested, bounds })
     }
 }
 
@@ -207,6 +207,12 @@ pub(crate) fn run(args: &mut FindArgs) -> Result<Exit, CliError> {
     let mut unread = 0;
     let started = Instant::now();
     for_each_archive(paths, threads, &args.reading.effort, None, search_archive, |path, reading| {
+        if in_directories.is_unconfirmed(path)
+            && matches!(&reading, Ok(Searched::Archive(read, _)) if read.is_other_file())
+        {
+            not_searched.push(format!("{path}, which is no backup"));
+            return ControlFlow::Continue(());
+        }
         let (archive_exit, archives) = report(path, reading);
         exit = exit.worse(archive_exit);
         unread += usize::from(archives.is_empty());
@@ -239,13 +245,13 @@ pub(crate) fn run(args: &mut FindArgs) -> Result<Exit, CliError> {
     let count = searched.len() + unread;
     let has_archives = searched.iter().any(|archive| !archive.found.is_listing && archive.path.can_be_read_again());
     let suggestion = searched.iter_mut().filter_map(|archive| archive.found.suggestion.take()).min();
-    let successors = put_in_order(&mut searched, &args.search.groups.grouping());
+    let succession = put_in_order(&mut searched, &args.search.groups.grouping());
     let command = command_for_newest(args, &searched);
     not_searched.extend(gaps_in(&searched, args));
     if searched.iter().any(|archive| !archive.found.gaps.is_empty()) {
         exit = exit.worse(Exit::Inconclusive);
     }
-    let found = history(searched, &successors);
+    let found = history(searched, &succession);
     write(args, &found, count, unread, &not_searched, command.as_deref())?;
     stored.report(count);
     let was_slow = has_archives && can_use_results && started.elapsed() >= LONG_SEARCH;
@@ -258,7 +264,7 @@ pub(crate) fn run(args: &mut FindArgs) -> Result<Exit, CliError> {
         }
     }
     if found.is_empty()
-        && args.digest.is_some()
+        && !args.digest.is_empty()
         && !args.nested
         && not_searched.is_empty()
         && !args.reading.effort.quiet

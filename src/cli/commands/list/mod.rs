@@ -16,14 +16,14 @@ use std::path::PathBuf;
 use clap::{Args as ClapArgs, ValueEnum, ValueHint};
 use veritar_archive::WorkerPool;
 use veritar_audit::CatalogEntry;
-use veritar_core::code::Severity;
-use veritar_core::{ArchiveCondition, Finding, escaped, escaped_message};
+use veritar_core::code::{self, Severity};
+use veritar_core::{ArchiveCondition, Finding, Location, escaped, escaped_message};
 use veritar_io::ArchivePath;
 use veritar_report::{FileLocator, Listed, Lister, ListingColumns, ListingError, ListingFormat, ListingSelection};
 use veritar_rule::ExtractionCheck;
 use veritar_verify::{
-    ArchiveReader, HashAlgorithms, LegacyAlgorithms, LegacyMemberHasher, MemberHasher, ReadOptions, Reliance,
-    assess_members,
+    ArchiveReader, FoundArchives, HashAlgorithms, InnerListing, LegacyAlgorithms, LegacyMemberHasher, MemberHasher,
+    ReadOptions, Reliance, assess_members,
 };
 
 use crate::cli::args::archive_path::path_parser;
@@ -75,6 +75,11 @@ pub(crate) struct List {
     /// exit code is 1.
     #[arg(long, value_name = "PATTERN", conflicts_with_all = ["anomalies", "layers", "frames"])]
     pub(crate) only: Vec<OsString>,
+    /// Also list the members of inner archives
+    ///
+    /// Their paths have the form `inner.tar!file`. If an inner archive cannot be read, the exit code is 3.
+    #[arg(long, conflicts_with_all = ["anomalies", "layers", "frames", "file_offsets", "salvage"])]
+    nested: bool,
     #[command(flatten)]
     pub(crate) volumes: VolumeArgs,
     /// Format of the listing
@@ -139,6 +144,10 @@ pub(crate) struct List {
 }
 
 impl List {
+    fn opens_inner_archives(&self) -> Result<bool, CliError> {
+        Ok(self.nested || (self.selection()?.names_inner_archive() && !self.file_offsets && !self.salvage))
+    }
+
     fn selection(&self) -> Result<ListingSelection, CliError> {
         ListingSelection::new(&self.only).map_err(|invalid| CliError::Usage(format!("--only: {invalid}")))
     }
@@ -193,7 +202,7 @@ pub(crate) fn run(args: &List, given: &TypedOptions) -> Result<Exit, CliError> {
     }
     let mut secrets = Secrets::gather(&args.reading.keys, files.has_standard_input())?;
     let stored = open_results(args, digests)?;
-    let (exit, selection) = list_members(args, &files, selection, digests, &mut secrets, &stored, ArchiveCount::One)?;
+    let (exit, selection) = list_members(args, &files, selection, digests, &mut secrets, &stored, None)?;
     stored.report(1);
     Ok(report_unmatched(&selection, exit))
 }
@@ -223,13 +232,13 @@ fn columns(args: &List, digests: ListedDigests, count: ArchiveCount) -> ListingC
 fn open_results(args: &List, digests: ListedDigests) -> Result<Stored, CliError> {
     let ListedDigests { members: (hashes, legacy), files: (file_hashes, file_legacy) } = digests;
     let needs_other_digests = hashes.blake3 || legacy.any() || file_hashes.any() || file_legacy.any();
-    if needs_other_digests || args.salvage || args.anomalies || args.file_offsets {
+    if needs_other_digests || args.salvage || args.anomalies || args.file_offsets || args.opens_inner_archives()? {
         return Ok(Stored::default());
     }
     Stored::open(&args.stored, &args.reading, &options::read_options(&args.reading, "none", "none")?)
 }
 
-/// Lists the members of one archive. The returned selection knows which patterns have matched.
+/// Lists one archive, which may be among those `found`. The returned selection knows which patterns have matched.
 fn list_members(
     args: &List,
     files: &ArchiveFiles,
@@ -237,8 +246,9 @@ fn list_members(
     digests: ListedDigests,
     secrets: &mut Secrets,
     stored: &Stored,
-    count: ArchiveCount,
+    found: Option<&FoundArchives>,
 ) -> Result<(Exit, ListingSelection), CliError> {
+    let count = if found.is_some() { ArchiveCount::Several } else { ArchiveCount::One };
     let (hashes, legacy) = digests.members;
     let mut options =
         ReadOptions { hashes, salvage: args.salvage, ..options::read_options(&args.reading, "none", "none")? };
@@ -264,6 +274,11 @@ fn list_members(
     let source = columns.has_source.then(|| archive.name().to_owned());
     let mut is_header_written = columns.has_source;
     let last_line = (format == ListingFormat::Jsonl && !args.anomalies).then(last_line::LastLine::default);
+    let name = escaped(archive.name().as_bytes()).to_string();
+    let new_inner = || Box::new(InnerListing::new(&options, legacy, inspect::inner_secrets(secrets)));
+    let inner = args.opens_inner_archives()?.then(new_inner);
+    let mut gaps = Vec::new();
+    let mut finish = |lister| finish(lister).inspect(|listed| gaps.clone_from(&listed.gaps));
     // There is no reader if the members come from a stored list.
     let new_lister = |reader: Option<&ArchiveReader>| {
         let must_hash = reader.is_some() && hashes.any();
@@ -282,6 +297,8 @@ fn list_members(
         lister.depth = reader.map(ArchiveReader::depth).unwrap_or_default();
         lister.charset = charset;
         lister.selection = selection;
+        lister.inner = inner;
+        lister.is_nested = args.nested;
         lister.has_extras = columns.has_charset || columns.has_file_offsets || columns.has_source;
         lister.source = source;
         lister.shows_times = can_show_times(args.format);
@@ -323,8 +340,13 @@ fn list_members(
         let reliance = if hashes.any() || legacy.any() { Reliance::Content } else { Reliance::Names };
         inspect(archive, reliance, &args.reading, &options, secrets, |reader| new_lister(Some(reader)), finish)?
     };
+    if inspected.is_other_file() && found.is_some_and(|found| paths.iter().all(|path| found.is_unconfirmed(path))) {
+        output::print_note(&format!("{name} does not look like a backup"));
+        return Ok((Exit::Pass, ListingSelection::default()));
+    }
+    let inner_condition = if gaps.is_empty() { ArchiveCondition::Intact } else { ArchiveCondition::Unchecked };
     if let Some(last_line) = last_line {
-        last_line.finish(inspected.condition()).map_err(|error| CliError::output(&error))?;
+        last_line.finish(inspected.condition().max(inner_condition)).map_err(|error| CliError::output(&error))?;
     }
     let inspected = inspected.among(count);
 
@@ -334,13 +356,17 @@ fn list_members(
     let Listed { extraction, selection, .. } = listed.unwrap_or_default();
     let has_problems = findings.iter().any(|finding| finding.severity != Severity::Info);
     findings.extend(extraction);
+    for gap in gaps {
+        output::print_error(&format!("not listed: in {name}, {}", escaped_message(&gap)));
+        findings.push(Finding::new(&code::CONTENT_NOT_CHECKED, Location::whole(), gap).with_severity(Severity::Error));
+    }
 
     // The digests of the archive files are listed even if no member could be read.
     write_end(&findings, file_digests, format, columns, is_header_written).map_err(|error| CliError::output(&error))?;
     if has_problems && count == ArchiveCount::One {
         args.volumes.explain_positional(&args.archive);
     }
-    Ok((condition.into(), selection))
+    Ok((condition.max(inner_condition).into(), selection))
 }
 
 /// Writes the remaining lines, and suggests a character set if the lister has found one.

@@ -47,7 +47,7 @@ pub(super) fn run(
                 .map_err(|error| CliError::output(&error))?;
         }
         let files = ArchiveFiles::new(path, &[])?;
-        match list_members(args, &files, args.selection()?, digests, &mut secrets, &stored, ArchiveCount::Several) {
+        match list_members(args, &files, args.selection()?, digests, &mut secrets, &stored, Some(&found)) {
             Ok((own_exit, matched)) => {
                 exit = exit.worse(own_exit);
                 selection.merge(&matched);

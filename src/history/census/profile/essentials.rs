@@ -167,6 +167,23 @@ impl Essentials {
         would_be_listed && !self.files.contains_key(path)
     }
 
+    /// Moves the files from the directory `old` to `new`. A list that was cut is left as it is, because its order
+    /// depends on the names.
+    pub fn rename_directory(&mut self, old: &str, new: &str) {
+        if self.cut.is_some() {
+            return;
+        }
+        let renamed = |path: String, old: &str, new: &str| match path.strip_prefix(old) {
+            Some(rest) => format!("{new}{rest}"),
+            None => path,
+        };
+        let [old_hash, new_hash] = [old, new].map(|directory| HashedPath::of(directory.as_bytes()));
+        for (hashed, mut file) in std::mem::take(&mut self.files) {
+            file.path = file.path.map(|path| renamed(path, old, new));
+            self.files.insert(HashedPath(renamed(hashed.0, &old_hash.0, &new_hash.0)), file);
+        }
+    }
+
     /// Removes the paths, and keeps only their hashes.
     pub fn forget_names(&mut self) {
         for file in self.files.values_mut() {

@@ -1,6 +1,7 @@
 //! Interprets the pattern of `veritar find`, which may be a glob or a name copied from the output of `veritar list`.
 
-use veritar_core::{read_escape, unescaped};
+use veritar_archive::FileName;
+use veritar_core::{inner_archive_splits, read_escape, unescaped};
 
 use super::path_filter::{InvalidPattern, PathFilter};
 
@@ -19,6 +20,10 @@ pub struct NamePattern {
     filters: Vec<PathFilter>,
     /// Whether the pattern contains bytes that are not valid UTF-8.
     has_invalid_utf8: bool,
+    /// Its readings as `ARCHIVE!MEMBER`.
+    inner: Vec<(Self, Self)>,
+    /// Whether a part before `!` is `*`, or is named like an archive.
+    names_inner_archive: bool,
 }
 
 impl NamePattern {
@@ -51,13 +56,37 @@ impl NamePattern {
             Err(_) if typed.contains(&b'\\') && !filters.is_empty() => {}
             Err(invalid) => return Err(invalid),
         }
-        Ok(Self { filters, has_invalid_utf8 })
+        let compile = |(archive, member)| Self::new(archive, ignore_case).ok().zip(Self::new(member, ignore_case).ok());
+        let inner = inner_archive_splits(typed).filter_map(compile).collect();
+        let names_inner_archive = inner_archive_splits(typed)
+            .any(|(archive, _)| archive == b"*" || FileName::new(archive).has_layer_suffix());
+        Ok(Self { filters, has_invalid_utf8, inner, names_inner_archive })
+    }
+
+    /// Whether the pattern can only be meant for a member of an inner archive.
+    pub fn names_inner_archive(&self) -> bool {
+        self.names_inner_archive
+    }
+
+    /// Whether the pattern names the inner archive at a normalised path.
+    pub fn leads_into(&self, path: &[u8]) -> bool {
+        self.names_inner_archive && self.inner.iter().any(|(archive, _)| archive.matches(path))
+    }
+
+    /// Whether a pattern with `!` matches the end of a path such as `a.tar!b.tar!file`.
+    pub fn matches_through_archives(&self, path: &[u8]) -> bool {
+        !self.inner.is_empty() && (self.matches(path) || inner_archive_splits(path).any(|(_, rest)| self.matches(rest)))
     }
 
     /// Whether a normalised path is selected.
     pub fn matches(&self, path: &[u8]) -> bool {
         let matches = |path: &[u8]| self.filters.iter().any(|filter| filter.matches(path));
-        matches(path) || (self.has_invalid_utf8 && matches(as_text(path).as_bytes()))
+        let matches_in_parts = |(archive, member): &(Self, Self)| {
+            inner_archive_splits(path).any(|(outer, inner)| archive.matches(outer) && member.matches(inner))
+        };
+        matches(path)
+            || (self.has_invalid_utf8 && matches(as_text(path).as_bytes()))
+            || self.inner.iter().any(matches_in_parts)
     }
 }
 

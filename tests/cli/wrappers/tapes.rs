@@ -1,0 +1,67 @@
+//! Accepts the padding of tapes and the links of old programs, unless they can hide something.
+
+use support::programs;
+use support::shell::Shell;
+use tar::{EntryType, Header};
+
+use super::LOCKS;
+
+#[test]
+fn padding_after_openssl_needs_an_inner_checksum() {
+    if !programs(&["openssl"]) {
+        return;
+    }
+    let shell = Shell::new("seq 200000 > rows");
+    for record in ["10240", "1M"] {
+        for (pipeline, exit) in [("gzip | lock", 0), ("lock", 1), ("gzip | lock | head -c -32", 1)] {
+            let script = format!(
+                "{LOCKS} tar -c rows | {pipeline} | dd bs={record} iflag=fullblock conv=sync status=none > a.enc
+                rm -rf out; veritar extract a.enc --passphrase-file key --to out; cmp rows out/rows"
+            );
+            assert_eq!(shell.run(&script).0, exit, "{pipeline}, {record}");
+
+            if exit == 0 {
+                assert!(
+                    shell
+                        .ok("veritar verify a.enc --allow-unknown --passphrase-file key --format json")
+                        .contains("\"openssl/padding\"")
+                );
+            }
+        }
+    }
+}
+
+fn header(name: &str, kind: EntryType, size: u64) -> Vec<u8> {
+    let mut header = Header::new_gnu();
+    header.set_path(name).unwrap();
+    header.set_entry_type(kind);
+    if kind == EntryType::Link {
+        header.set_link_name("a").unwrap();
+    }
+    header.set_size(size);
+    header.set_mode(0o644);
+    header.set_cksum();
+    header.as_bytes().to_vec()
+}
+
+#[test]
+fn a_hard_link_may_state_a_size_that_hides_nothing() {
+    let file = |name| [header(name, EntryType::Regular, 512), vec![b'x'; 512]].concat();
+    let shell = Shell::new("");
+    for (size, payload, exit) in [
+        (512, vec![], 0),
+        (1 << 20, vec![], 0),
+        (1024, vec![], 1),
+        (2048, vec![], 1),
+        (512, vec![b'x'; 512], 1),
+        (1024, vec![0; 1024], 1),
+    ] {
+        let link = header("b", EntryType::Link, size);
+        shell.write("a.tar", &[file("a"), link, payload, file("c"), file("d"), vec![0; 1024]].concat());
+        shell.fails("veritar verify --allow-unknown a.tar", exit, &[]);
+        if exit == 0 {
+            shell
+                .ok("rm -rf own tar; mkdir tar; tar -xf a.tar -C tar; veritar extract a.tar --to own; diff -r own tar");
+        }
+    }
+}
