@@ -144,13 +144,21 @@ const RESTRICTED: &[(&str, &[&str])] = &[
             "cli/args/secrets.rs",
         ],
     ),
-    ("std::net", &["rehearse/confinement/process.rs", "backup/http/", "cli/commands/restore/host"]),
+    ("std::net", &["rehearse/confinement/process.rs", "cli/commands/restore/host"]),
     // `backup/swarm/downtime.rs` runs in two processes, which exchange JSON on pipes.
     ("std::process", &["cli/", "main.rs", "io/process", "backup/swarm/downtime.rs", "rehearse/", "audit/results/"]),
     ("process::abort", &[]),
     (
         "std::env",
-        &["cli/", "main.rs", "backup/level/source_tree.rs", "io/process", "rehearse/sandbox.rs", "io/source/object/"],
+        &[
+            "cli/",
+            "main.rs",
+            "backup/level/source_tree.rs",
+            "io/http/",
+            "io/process",
+            "rehearse/sandbox.rs",
+            "io/source/object/",
+        ],
     ),
     ("println!", &["cli/"]),
     ("print!(", &["cli/"]),

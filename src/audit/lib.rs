@@ -58,6 +58,7 @@
 //! - An audit of thousands of archives works on [summaries](summarize). The full records stay compressed in
 //!   [`PackedRecords`] until a report needs them.
 
+mod acceptance;
 mod alarms;
 mod assessment;
 mod cluster;

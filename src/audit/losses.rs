@@ -6,6 +6,8 @@ use veritar_core::{Finding, escaped, to_u64};
 use veritar_history::document::ArchiveRecord;
 use veritar_history::{AcceptedLoss, Baseline, Census, ItemChoices, Loss, Sighting};
 
+use crate::acceptance::ALL_LOSSES;
+
 /// A report names at most this many losses of one series.
 pub(crate) const MAX_NAMED: usize = 10;
 
@@ -154,6 +156,12 @@ pub(crate) fn findings(losses: &[Loss], newest: &str, series: &str, records: &[A
         && losses.len() > MAX_NAMED
     {
         last.message += &format!("; {} more items were lost", losses.len() - MAX_NAMED);
+        let all = AcceptedLoss::exact(ALL_LOSSES, losses[MAX_NAMED].began(), series).option();
+        let last_with = escaped(losses[MAX_NAMED].last.archive.as_bytes());
+        last.fix = Some(format!(
+            "{} The JSON report lists all items, and `{all}` accepts those last seen in {last_with}.",
+            last.fix()
+        ));
     }
     findings
 }

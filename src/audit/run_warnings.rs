@@ -3,11 +3,18 @@
 use veritar_core::{Finding, Location, code, escaped_message, escaped_short};
 use veritar_history::document::{ArchiveRecord, Overall, RunCode, RunFinding};
 
+use crate::acceptance::Acceptances;
+
 /// A warning names at most this many changed files.
 const MAX_NAMED_FILES: usize = 5;
 
 /// Returns the warnings in the receipt of an archive that anyone who restores it should know.
-pub(crate) fn run_warnings(record: &ArchiveRecord, records: &[ArchiveRecord]) -> Vec<Finding> {
+pub(crate) fn run_warnings(
+    record: &ArchiveRecord,
+    records: &[ArchiveRecord],
+    accepted: &Acceptances<'_>,
+) -> Vec<Finding> {
+    let created = |record: &ArchiveRecord| Some(record.receipt.as_ref()?.created);
     let name = name_of(record);
     let (mut warnings, mut changed_files) = (Vec::new(), Vec::new());
     for finding in record.receipt.iter().flat_map(|receipt| &receipt.data_findings) {
@@ -19,11 +26,16 @@ pub(crate) fn run_warnings(record: &ArchiveRecord, records: &[ArchiveRecord]) ->
             true => (&code::AUDIT_UNCHECKED_WRITER, "the backup command left a background process".to_owned()),
             false => (&code::AUDIT_MAY_BE_INCOMPLETE, escaped_message(&finding.message)),
         };
+        let event = format!("{}/{:.8}", code.id, blake3::hash(finding.subject().as_bytes()).to_hex().as_str());
+        if accepted.covers_since(&event, || created(last_without(finding, record, records)?)) {
+            continue;
+        }
         // The restore does not fall back to that backup. The warning may be harmless, and that backup months old.
         let offer = last_without(finding, record, records)
             .map(|other| format!("; the last backup before it without this warning is {}", name_of(other)));
         let message = format!("{name} may be incomplete, because {reason}{}", offer.unwrap_or_default());
-        warnings.push(Finding::new(code, Location::whole(), message));
+        let warning = Finding::new(code, Location::whole(), message);
+        warnings.push(accepted.offer(warning, "the cause is harmless", &event, created(record)));
     }
     if !changed_files.is_empty() {
         changed_files.truncate(MAX_NAMED_FILES);

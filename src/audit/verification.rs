@@ -2,6 +2,7 @@
 
 use std::time::Duration;
 
+use veritar_history::VerifiedSets;
 use veritar_history::document::{ArchiveRecord, Overall, Unverified};
 use veritar_io::{ArchivePath, is_in_cold_storage};
 use veritar_report::{ArchiveReport, archive_record};
@@ -9,7 +10,7 @@ use veritar_verify::{Error, SurveyRequest, Verification};
 
 /// Returns the request for the facts that the restore steps need.
 pub fn survey_for_steps() -> SurveyRequest {
-    SurveyRequest { wants_swarm_settings: true, ..SurveyRequest::default() }
+    SurveyRequest { wants_swarm_settings: true, verified_sets: Some(VerifiedSets::new()), ..SurveyRequest::default() }
 }
 
 /// Returns the record of an attempt to verify `archive`, and the report that it is made from.

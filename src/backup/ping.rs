@@ -10,7 +10,7 @@
 //!
 //! The URL is a secret, because anyone who has it can report a success. Messages therefore contain only its origin.
 
-use std::fmt::{self, Write as _};
+use std::fmt;
 use std::sync::Arc;
 use std::sync::atomic::AtomicBool;
 use std::time::Duration;
@@ -18,10 +18,10 @@ use std::time::Duration;
 use rustls::pki_types::ServerName;
 use tracing::debug;
 use veritar_core::percent_encoded;
-use zeroize::Zeroizing;
+use veritar_io::http::{Client, Method, Request, RequestError, Route, Timeouts, Trust};
 
 use crate::error::BackupError;
-use crate::http::{Client, Origin, Timeouts, TrustedCas};
+use crate::http::{self, Origin, TrustedCas};
 
 /// The timeouts are short, because a backup waits for its first ping.
 const TIMEOUTS: Timeouts =
@@ -58,17 +58,10 @@ pub enum PingEvent<'a> {
     Failure(&'a str),
 }
 
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
-enum Method {
-    Get,
-    Post,
-}
-
 /// The URL of a monitor.
 #[derive(Clone, PartialEq, Eq)]
 pub struct PingUrl {
     origin: Origin,
-    server_name: ServerName<'static>,
     path: String,
     /// The query string including its question mark, or an empty string.
     query: String,
@@ -95,12 +88,11 @@ impl PingUrl {
         if !rest.bytes().all(|byte| byte.is_ascii_graphic()) {
             return Err(invalid("it contains spaces or special characters"));
         }
-        let server_name =
-            ServerName::try_from(origin.host.clone()).map_err(|_| invalid("its host is not a name or address"))?;
+        ServerName::try_from(origin.host.as_str()).map_err(|_| invalid("its host is not a name or address"))?;
 
         let rest = rest.split('#').next().unwrap_or_default();
         let (path, query) = rest.split_at(rest.find('?').unwrap_or(rest.len()));
-        Ok(Self { origin, server_name, path: path.trim_end_matches('/').to_owned(), query: query.to_owned() })
+        Ok(Self { origin, path: path.trim_end_matches('/').to_owned(), query: query.to_owned() })
     }
 
     /// Reports an event. Ends early if `stop` is set.
@@ -108,16 +100,14 @@ impl PingUrl {
     /// # Errors
     /// Fails if the service did not accept the ping. The message contains only the origin of the URL.
     pub fn send(&self, event: PingEvent<'_>, stop: &Arc<AtomicBool>) -> Result<(), String> {
-        let Some(request) = self.request(event, Method::Post) else { return Ok(()) };
-        let fallback = self.request(event, Method::Get).filter(|fallback| *fallback != request);
+        let Some(request) = self.request(event, Method::POST) else { return Ok(()) };
+        let fallback = self.request(event, Method::GET).filter(|fallback| fallback.method != request.method);
         let describe = |reason: &str| format!("ping to {} failed: {reason}", self.origin);
-        let tls = if self.origin.is_https {
-            let config = TrustedCas::System.client_config().map_err(|error| describe(&error.to_string()))?;
-            Some((self.server_name.clone(), config))
-        } else {
-            None
+        let trust = match self.origin.is_https {
+            true => TrustedCas::System.load().map_err(|error| describe(&error.to_string()))?,
+            false => Trust::default(),
         };
-        let client = Client { origin: self.origin.clone(), tls, timeouts: TIMEOUTS, stop: Arc::clone(stop) };
+        let client = Client { route: Route::Direct, trust, timeouts: TIMEOUTS, stop: Arc::clone(stop) };
 
         let attempts = if matches!(event, PingEvent::Start) { 1 } else { ATTEMPTS };
         let mut attempt = 1;
@@ -134,14 +124,9 @@ impl PingUrl {
 
     /// Sends the request once, and then the `fallback` if its method is refused. Returns `None` if the service accepted
     /// the ping.
-    fn attempt(
-        &self,
-        client: &Client,
-        request: &Zeroizing<Vec<u8>>,
-        fallback: Option<&Zeroizing<Vec<u8>>>,
-    ) -> Option<PingFailure> {
-        let response = match (client.send_for_status(request), fallback) {
-            (Ok((status, _)), Some(fallback)) if WRONG_METHOD.contains(&status) => client.send_for_status(fallback),
+    fn attempt(&self, client: &Client, request: &Request<'_>, fallback: Option<&Request<'_>>) -> Option<PingFailure> {
+        let response = match (self.exchange(client, request), fallback) {
+            (Ok((status, _)), Some(fallback)) if WRONG_METHOD.contains(&status) => self.exchange(client, fallback),
             (response, _) => response,
         };
         match response {
@@ -159,6 +144,18 @@ impl PingUrl {
                 is_temporary: error.cause.is_temporary(),
             }),
         }
+    }
+
+    /// Returns the status, and the body unless that is truncated or too long. A proxy is only the second choice,
+    /// because it may not reach a monitor in the local network.
+    fn exchange(&self, client: &Client, request: &Request<'_>) -> Result<(u16, Vec<u8>), RequestError> {
+        let response = match http::send(client, &self.origin, request) {
+            Err(error) if !error.was_sent && error.cause.is_temporary() && Route::has_proxy(self.origin.is_https) => {
+                http::send(&Client { route: Route::Proxy, ..client.clone() }, &self.origin, request)?
+            }
+            response => response?,
+        };
+        Ok((response.status(), response.body().unwrap_or_default()))
     }
 
     fn is_uptime_kuma(&self) -> bool {
@@ -194,7 +191,7 @@ impl PingUrl {
     }
 
     /// Builds the HTTP request for an event. Returns `None` if the service does not support this event.
-    fn request(&self, event: PingEvent<'_>, preferred: Method) -> Option<Zeroizing<Vec<u8>>> {
+    fn request<'e>(&self, event: PingEvent<'e>, method: Method) -> Option<Request<'e>> {
         let Self { path, query, .. } = self;
         // The target is the path and the query of the request. Only a POST request has a body.
         let (method, target, body) = if self.is_uptime_kuma() {
@@ -203,28 +200,18 @@ impl PingUrl {
                 PingEvent::Success => ("up", "OK"),
                 PingEvent::Failure(reason) => ("down", reason),
             };
-            ("GET", format!("{path}?status={status}&msg={}", query_message(message)), "")
+            (Method::GET, format!("{path}?status={status}&msg={}", query_message(message)), "")
         } else {
-            let method = if preferred == Method::Post { "POST" } else { "GET" };
             match event {
                 PingEvent::Start => (method, format!("{path}/start{query}"), ""),
                 PingEvent::Success => (method, format!("{}{query}", if path.is_empty() { "/" } else { path }), ""),
-                PingEvent::Failure(reason) => ("POST", format!("{path}/fail{query}"), shortened(reason)),
+                PingEvent::Failure(reason) => (method, format!("{path}/fail{query}"), shortened(reason)),
             }
         };
 
-        let mut request = format!(
-            "{method} {target} HTTP/1.1\r\nHost: {}\r\nUser-Agent: veritar/{}\r\nConnection: close\r\n",
-            self.origin.authority(),
-            env!("CARGO_PKG_VERSION")
-        );
-        if method == "POST" {
-            // Writing to a string cannot fail.
-            let _ = write!(request, "Content-Type: text/plain; charset=utf-8\r\nContent-Length: {}\r\n", body.len());
-        }
-        request.push_str("\r\n");
-        request.push_str(body);
-        Some(Zeroizing::new(request.into_bytes()))
+        let headers: &[(&str, &[u8])] =
+            if method == Method::POST { &[("content-type", b"text/plain; charset=utf-8")] } else { &[] };
+        Some(Request { method, url: format!("{}{target}", self.origin), headers, body: body.as_bytes() })
     }
 }
 
@@ -249,8 +236,10 @@ mod tests {
     use super::*;
 
     fn request(url: &str, event: PingEvent<'_>) -> String {
-        let request = PingUrl::parse(url).unwrap().request(event, Method::Post).unwrap();
-        String::from_utf8(request.to_vec()).unwrap()
+        let url = PingUrl::parse(url).unwrap();
+        let request = url.request(event, Method::POST).unwrap();
+        let target = request.url.strip_prefix(&url.origin.to_string()).unwrap();
+        format!("{} {target}\n{}", request.method, str::from_utf8(request.body).unwrap())
     }
 
     /// The URLs are those of <https://healthchecks.io/docs/http_api/>.
@@ -262,20 +251,20 @@ mod tests {
         };
         assert_eq!(
             lines("https://hc-ping.com/5f1c-uuid"),
-            ["POST /5f1c-uuid/start HTTP/1.1", "POST /5f1c-uuid HTTP/1.1", "POST /5f1c-uuid/fail HTTP/1.1"]
+            ["POST /5f1c-uuid/start", "POST /5f1c-uuid", "POST /5f1c-uuid/fail"]
         );
         assert_eq!(
             lines("https://hc.example:8000/ping/key/nightly/?create=1#top"),
             [
-                "POST /ping/key/nightly/start?create=1 HTTP/1.1",
-                "POST /ping/key/nightly?create=1 HTTP/1.1",
-                "POST /ping/key/nightly/fail?create=1 HTTP/1.1"
+                "POST /ping/key/nightly/start?create=1",
+                "POST /ping/key/nightly?create=1",
+                "POST /ping/key/nightly/fail?create=1"
             ]
         );
         let failure = request("https://hc-ping.com/5f1c-uuid", PingEvent::Failure("disk full"));
-        assert!(failure.contains("Content-Length: 9\r\n") && failure.ends_with("\r\n\r\ndisk full"), "{failure}");
+        assert!(failure.ends_with("\ndisk full"), "{failure}");
         let long = "ö".repeat(MAX_BODY_BYTES);
-        assert!(request("http://a/b", PingEvent::Failure(&long)).contains("Content-Length: 10000\r\n"));
+        assert_eq!(request("http://a/b", PingEvent::Failure(&long)).lines().nth(1).unwrap().len(), 10_000);
     }
 
     /// Uptime Kuma shows push URLs with a complete query, which must not be sent twice.
@@ -283,11 +272,11 @@ mod tests {
     fn uptime_kuma_gets_a_query() {
         let url = "https://kuma.example/api/push/abc123?status=up&msg=OK&ping=";
         let first_line = |event| request(url, event).lines().next().unwrap().to_owned();
-        assert!(PingUrl::parse(url).unwrap().request(PingEvent::Start, Method::Post).is_none());
-        assert_eq!(first_line(PingEvent::Success), "GET /api/push/abc123?status=up&msg=OK HTTP/1.1");
+        assert!(PingUrl::parse(url).unwrap().request(PingEvent::Start, Method::POST).is_none());
+        assert_eq!(first_line(PingEvent::Success), "GET /api/push/abc123?status=up&msg=OK");
         assert_eq!(
             first_line(PingEvent::Failure("disk full: 100 %\nmore")),
-            "GET /api/push/abc123?status=down&msg=disk%20full%3A%20100%20%25 HTTP/1.1"
+            "GET /api/push/abc123?status=down&msg=disk%20full%3A%20100%20%25"
         );
     }
 

@@ -146,7 +146,7 @@ codes! {
     SOURCE_OTHER_ARCHIVE = "source/other-archive", Unchecked, Error, Inconclusive,
         "unsupported archive or image format",
         "veritar does not read this format, so the content was not checked.",
-        "Test the file with a program for its format. Alternatively, unpack the file and verify the backup inside it. To skip files of this format when you verify a directory, use `--exclude-path`.";
+        "Test the file with a program for its format. Alternatively, unpack the file and verify the backup inside it. To skip this file when you verify a directory, give its path to `--exclude-path`.";
     SOURCE_NO_ARCHIVE = "source/no-archive", Damaged, Error, Fail,
         "file is not an archive",
         "The file contains no backup. Either you gave veritar the wrong file, or another file was stored under the backup's name.",
@@ -1643,7 +1643,7 @@ codes! {
     AUDIT_IMAGES_DELETED = "audit/images-deleted", Flawed, Error, Fail,
         "images were deleted between the backups",
         "The registry's garbage collection deleted images after the metadata was backed up, and before the images were backed up. After a restore, the registry will still show the tags of these images, but the images cannot be pulled.",
-        "If the images were deleted on purpose, use `--severity audit/images-deleted=warning`. Schedule the backups so that they do not overlap with garbage collection.";
+        "Schedule the backups so that they do not overlap with garbage collection.";
     AUDIT_BLOBS_UNLISTED = "audit/blobs-unlisted", Advice, Info, Fail,
         "the metadata does not list some of the blobs",
         "The backup of the images contains blobs (files of images) that the registry's metadata does not mention. These blobs are unused, or were pushed after the metadata was backed up. veritar still checks every image that the metadata lists.",
@@ -1679,7 +1679,7 @@ codes! {
     AUDIT_NEWEST_SHRUNK = "audit/newest-shrunk", Incomplete, Error, Fail,
         "the newest backup of a series is much smaller than usual",
         "The archive is intact, but most of the data is missing from it. A typical cause is a volume that was not mounted.",
-        "Use `veritar diff` to compare it with an earlier backup. If the data was deleted on purpose, use `--severity audit/newest-shrunk=warning`.";
+        "Use `veritar diff` to compare it with an earlier backup.";
     AUDIT_MISSED = "audit/missed-backups", Late, Warning, Fail,
         "backups are missing from a series",
         "The backup job did not run, or it failed, at times when it usually runs.",
@@ -1691,15 +1691,15 @@ codes! {
     AUDIT_FROZEN = "audit/frozen", Late, Warning, Fail,
         "data that used to change has been the same for a week",
         "The job may be saving an old state, such as that of a stopped replica, of a stale copy, or of an SQLite file without its log.",
-        "Check that the job reads the live data. If that data is no longer in use, add `--severity audit/frozen=info`.";
+        "Check that the job reads the live data.";
     AUDIT_ONLY_LINKS = "audit/only-links", Incomplete, Warning, Fail,
         "the backup has a symbolic link in place of data",
         "An archive stores the link itself, and not the files that it points to.",
-        "Back up the target of the link, or run tar with `--dereference`. If another job does that, add `--severity audit/only-links=info`.";
+        "Back up the target of the link, or run tar with `--dereference`.";
     AUDIT_CHAIN_GAP = "audit/chain-gap", Incomplete, Error, Fail,
         "a chain of incremental backups lacks an archive",
         "Each archive has only the changes since the one before. A restore succeeds without the missing one, but lacks the files that were added or changed in that run.",
-        "Put the missing archive back, or make a full backup. If the job did not run, or tar only excluded these files, nothing is lost; then add `--severity audit/chain-gap=warning`.";
+        "Put the missing archive back, or make a full backup.";
     AUDIT_CHANGED_FILE = "audit/changed-file", Flawed, Warning, Fail,
         "a file changed while the backup read it",
         "The archive is intact, but may have a mixture of the old and the new content of that file.",
@@ -1711,7 +1711,7 @@ codes! {
     AUDIT_MAY_BE_INCOMPLETE = "audit/may-be-incomplete", Incomplete, Warning, Fail,
         "the backup run warned that data may be missing",
         "The archive is intact, but the product logged an error, was not healthy, or changed while it was backed up.",
-        "Read the warning in the receipt, correct its cause, and run the backup again. If it is harmless, add `--severity audit/may-be-incomplete=info`.";
+        "Read the warning in the receipt, correct its cause, and run the backup again.";
     AUDIT_RUN_NOT_PASSED = "audit/run-not-passed", Unchecked, Error, Inconclusive,
         "the check has not passed, although no archive has an error",
         "Reports for pipelines and monitoring have this finding, so that they agree with the exit code.",
@@ -1759,7 +1759,7 @@ codes! {
     AUDIT_UNGROUPED = "audit/ungrouped", Unchecked, Warning, Fail,
         "similar files were not recognised as one series",
         "If one job writes these files, veritar would not notice that it has stopped or that its backups have shrunk.",
-        "If they are backups of the same thing, group them with `--group NAME=GLOB`. Otherwise, use `--max-age` and `--severity audit/ungrouped=info`.";
+        "If they are backups of the same thing, group them with `--group NAME=GLOB`. Otherwise, give each a table; `veritar audit --print-config` drafts them.";
     AUDIT_INCOMPRESSIBLE = "audit/compression-collapsed", Flawed, Warning, Fail,
         "the data compresses much less than in earlier backups",
         "Encrypted files cannot be compressed, so ransomware may have encrypted the files before this backup. Newly added videos, photos or archives have the same effect.",

@@ -52,8 +52,9 @@ pub use census::{
 };
 pub use facts::{
     AgeRule, ChainLink, DuplicityChain, Facts, FileHashes, INTERLOCK_CONFIG, InnerSnapshotArchive,
-    InnerSnapshotArchives, Listing, ListingReader, LossSigns, OtherFile, Packaging, PackagingLayer, RequiredFiles,
-    RequiredMatches, SnapshotArchive, advice_for_required, suggests_data_loss,
+    InnerSnapshotArchives, Listing, ListingReader, LossSigns, OlderChainFault, OtherFile, Packaging, PackagingLayer,
+    RequiredFiles, RequiredMatches, SnapshotArchive, VerifiedSet, VerifiedSets, advice_for_required,
+    suggests_data_loss,
 };
 pub use fields::Level;
 pub use level::{Absence, ArchivedFiles, DirectoryTime, MemberHashes, PathSample, looks_full};

@@ -34,7 +34,7 @@
 //! - Regular files are mapped into memory. If a mapped file is truncated, reading it raises SIGBUS. A signal handler
 //!   then replaces the missing pages with zeros, and [`Source::check_unchanged`] fails.
 //! - Objects are read in ranges ahead of the reader. Every request is pinned to the ETag of the object, so an object
-//!   that is replaced meanwhile gives an error instead of mixed content. This is the only asynchronous code in veritar.
+//!   that is replaced meanwhile gives an error instead of mixed content. Only HTTP uses asynchronous code.
 //! - Without the feature `object-store`, [`ObjectUrl`] is a type without values. Other crates therefore need no
 //!   conditional code.
 //! - A [`StoredObject`] keeps the listing in which it was found. The listing shows which sidecar files exist, so no
@@ -42,6 +42,8 @@
 //!   files are requested again.
 
 mod checksums;
+#[cfg(feature = "http")]
+pub mod http;
 mod parallel;
 mod path;
 pub mod platform;
@@ -50,10 +52,10 @@ mod sha1;
 mod sha256;
 mod source;
 mod spool;
-#[cfg(feature = "tls")]
-mod tls;
 
 pub use checksums::{ChecksumAlgorithms, ChecksumHasher};
+#[cfg(feature = "http")]
+pub use http::tls::tls_provider;
 pub use parallel::map_in_parallel;
 pub use path::{
     ArchivePath, Child, StoredObject, absolute_spellings, file_version, hash_file_times, hash_file_times_if_exists,
@@ -69,5 +71,3 @@ pub use source::{
     touch_pages, whole_content, zeros,
 };
 pub use spool::{Spool, SpooledPiece};
-#[cfg(feature = "tls")]
-pub use tls::tls_provider;

@@ -41,9 +41,9 @@ const REQUESTS: usize = 16;
 /// The maximum number of failed tags that a message lists.
 const MAX_NAMES: usize = 5;
 
-const ACCEPT: &str = "Accept: application/vnd.oci.image.index.v1+json, application/vnd.oci.image.manifest.v1+json, \
+const ACCEPT: &[u8] = b"application/vnd.oci.image.index.v1+json, application/vnd.oci.image.manifest.v1+json, \
     application/vnd.docker.distribution.manifest.list.v2+json, application/vnd.docker.distribution.manifest.v2+json, \
-    application/vnd.docker.distribution.manifest.v1+prettyjws, */*\r\n";
+    application/vnd.docker.distribution.manifest.v1+prettyjws, */*";
 
 pub(super) fn rehearse(
     archive: VerifiedArchive<'_>,
@@ -330,7 +330,7 @@ impl Client<'_> {
     /// Requests a blob, and returns the body of the response. Fails if the repository does not offer the blob.
     fn request_blob(&self, method: &str, repository: &str, digest: &str) -> Result<impl Read + use<>, String> {
         let shown = escaped_short(digest.as_bytes());
-        match self.server.send(&format!("{method} /v2/{repository}/blobs/{digest}"), "", "") {
+        match self.server.send(&format!("{method} /v2/{repository}/blobs/{digest}"), &[], "") {
             Ok((200, body)) => Ok(body),
             Ok((status, _)) => Err(format!("layer {shown}: status {status}")),
             Err(error) => Err(format!("layer {shown}: {error}")),
@@ -362,7 +362,8 @@ impl Client<'_> {
         if self.stop.load(Ordering::Relaxed) {
             return Err("cancelled".to_owned());
         }
-        let (status, body) = self.server.send(&format!("GET {path}"), ACCEPT, "").map_err(|error| error.to_string())?;
+        let (status, body) =
+            self.server.send(&format!("GET {path}"), &[("accept", ACCEPT)], "").map_err(|error| error.to_string())?;
         let mut content = Vec::new();
         body.take(MAX_MANIFEST_BYTES).read_to_end(&mut content).map_err(|error| error.to_string())?;
         if status != 200 {

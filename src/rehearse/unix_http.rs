@@ -1,17 +1,15 @@
-//! A minimal HTTP client for servers on a Unix socket.
-//!
-//! It uses HTTP/1.0, so the server sends the body without chunked encoding and then closes the connection.
+//! Sends requests to a Docker engine or a registry on a Unix socket.
 
-use std::io::{self, BufRead as _, BufReader, Read, Write as _};
-use std::os::unix::net::UnixStream;
+use std::io::{self, Read as _};
 use std::path::PathBuf;
+use std::sync::Arc;
 use std::time::Duration;
 
 use serde_json::Value;
+use veritar_io::http::{Client, Request, Response, Route, Timeouts, Trust};
 
 /// The size limit of a response body. It is more than the object lists of the largest Swarm need.
 const MAX_BYTES: u64 = 1 << 30;
-const MAX_HEADER_BYTES: u64 = 64 << 10;
 /// The timeout is long, because a restored Swarm manager does not answer until it has become the leader.
 const TIMEOUT: Duration = Duration::from_secs(60);
 
@@ -19,36 +17,27 @@ const TIMEOUT: Duration = Duration::from_secs(60);
 pub(super) struct Server(pub(super) PathBuf);
 
 impl Server {
-    /// Sends a request such as `GET /info`, and returns the status and a reader for the body. Each line in `headers`
-    /// must end with CRLF.
-    pub(super) fn send(&self, request: &str, headers: &str, body: &str) -> io::Result<(u16, impl Read + use<>)> {
-        let mut stream = UnixStream::connect(&self.0)?;
-        stream.set_read_timeout(Some(TIMEOUT))?;
-        stream.set_write_timeout(Some(TIMEOUT))?;
-        let length = body.len();
-        write!(stream, "{request} HTTP/1.0\r\nHost: localhost\r\n{headers}Content-Length: {length}\r\n\r\n{body}")?;
-
-        let invalid = || io::Error::new(io::ErrorKind::InvalidData, "invalid answer from the server");
-        let mut reader = BufReader::new(stream);
-        let mut head = (&mut reader).take(MAX_HEADER_BYTES);
-        let mut line = String::new();
-        head.read_line(&mut line)?;
-        let status = line.split(' ').nth(1).and_then(|status| status.parse().ok()).ok_or_else(invalid)?;
-        // Skip the response headers, which end with an empty line.
-        while !line.trim_end().is_empty() {
-            line.clear();
-            if head.read_line(&mut line)? == 0 {
-                return Err(invalid());
-            }
-        }
-        Ok((status, reader))
+    /// Sends a request such as `GET /info`, and returns the status and a reader for the body.
+    pub(super) fn send(
+        &self,
+        request: &str,
+        headers: &[(&'static str, &[u8])],
+        body: &str,
+    ) -> io::Result<(u16, Response)> {
+        let (method, path) = request.split_once(' ').unwrap_or_default();
+        let (method, url) = (method.parse().map_err(io::Error::other)?, format!("http://localhost{path}"));
+        let timeouts = Timeouts { connect: TIMEOUT, idle: TIMEOUT, request: Duration::MAX };
+        let client =
+            Client { route: Route::Socket(self.0.clone()), trust: Trust::default(), timeouts, stop: Arc::default() };
+        let response = client.send(&Request { method, url, headers, body: body.as_bytes() });
+        response.map(|response| (response.status(), response)).map_err(|error| io::Error::other(error.cause))
     }
 
     /// Sends a request to a Docker engine, and returns the JSON response. If the engine rejects the request, the error
     /// is its message followed by `(status N)`.
     pub(super) fn request(&self, request: &str, body: &str) -> Result<Value, String> {
         let exchange = || {
-            let (status, answer) = self.send(request, "Content-Type: application/json\r\n", body)?;
+            let (status, answer) = self.send(request, &[("content-type", b"application/json")], body)?;
             let mut content = Vec::new();
             answer.take(MAX_BYTES).read_to_end(&mut content)?;
             Ok((status, content))

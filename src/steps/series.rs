@@ -11,6 +11,9 @@ use crate::databases::{self, DatabaseNames, Dump};
 use crate::reading::UserOptions;
 use crate::{Step, files};
 
+/// A step names at most this many lost items.
+const MAX_NAMED_LOSSES: usize = 10;
+
 /// SQLite does not check that a log belongs to the database next to it. Only the user knows where the old database is,
 /// so every step that leads to replacing one has this warning.
 const OLD_SQLITE_LOGS: &str = "Before you put an SQLite file in its place, stop its program, and move the old database \
@@ -54,7 +57,11 @@ impl SeriesRestore<'_> {
     pub fn recovery_steps(&self, losses: &[&Loss]) -> Vec<Step> {
         let Some(newest) = self.archives.last() else { return Vec::new() };
         let directory = format!("recovered-{}", self.label);
-        let subjects = losses.iter().map(|loss| loss.subject()).collect::<Vec<_>>().join(" and ");
+        let mut subjects =
+            losses.iter().take(MAX_NAMED_LOSSES).map(|loss| loss.subject()).collect::<Vec<_>>().join(" and ");
+        if let further @ 1.. = losses.len().saturating_sub(MAX_NAMED_LOSSES) {
+            subjects += &format!(" and {further} more (`lost_items` in the JSON report)");
+        }
         let action = format!("Recover {subjects} from {}", escaped(newest.source.as_bytes()));
         let mut steps = vec![Step { action, ..files::step(self.archives, &directory, self.options) }];
         steps.extend(files::is_inner_chain(self.archives).then(|| join_inner_chain(&directory)));

@@ -27,6 +27,11 @@ pub(crate) fn postgres(restored: &str, original: Option<&str>) -> Step {
          sed -nE 's/^(ALTER .* OWNER TO) .*;$/\\1 ACCOUNT;/p' | psql -X -1 -v ON_ERROR_STOP=1 -f - {name}`",
         name = shell_quoted(name),
     ));
+    needs.push(
+        "hand over any large objects too, in that database: `SELECT format('ALTER LARGE OBJECT %s OWNER TO ACCOUNT', \
+         oid) FROM pg_largeobject_metadata \\gexec`"
+            .to_owned(),
+    );
     step(restored, needs)
 }
 

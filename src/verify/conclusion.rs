@@ -21,7 +21,7 @@ use veritar_rule::{ARCHIVE_ONLY, AppliedAgeLimit, Evaluation, RuleSelection, Rul
 use crate::archive::wrong_suffix;
 use crate::backup_manifest::{ManifestUse, manifest_comparison};
 use crate::compare::Record;
-use crate::duplicity::RestoredChain;
+use crate::duplicity::{OtherChains, RestoredChain};
 use crate::facts::packaging;
 use crate::grading::{FaultOrigin, Grading, relevant_rule_findings};
 use crate::options::VerifyOptions;
@@ -53,6 +53,7 @@ pub(crate) struct ReadArchive {
     pub(crate) sidecar_findings: Vec<Finding>,
     /// The message to report if the input is a directory and a program was writing to it.
     pub(crate) in_use: Option<String>,
+    pub(crate) other_chains: OtherChains,
     /// The patterns that excluded files from the directory that was read.
     pub(crate) excluded: Vec<String>,
     /// The location of the archive file, unless it is a stream.
@@ -92,7 +93,8 @@ impl ReadArchive {
         }
         let mut evaluation = verified.evaluator.take().map(|evaluator| evaluator.finish(&facts)).unwrap_or_default();
         let applied = applied_rule_sets(&evaluation, options);
-        if let Some(restored) = restored {
+        if let Some(mut restored) = restored {
+            restored.add_others(std::mem::take(&mut self.other_chains));
             add_restored_chain(restored, &mut structure, &mut evaluation);
         }
 
@@ -236,7 +238,7 @@ impl ReadArchive {
         if read.is_directory {
             // Secrets are not reported for a directory, because the program that owns it needs them there.
             verified.secrets = Secrets::default();
-            read.bytes = verified.inventory.content_bytes;
+            read.bytes = verified.inventory.content_bytes.saturating_add(self.other_chains.bytes);
         }
         if let Some(summary) = read.summary.filter(|summary| summary.format == Format::File) {
             verified.inventory.content_bytes = summary.counts.payload_bytes;
@@ -465,6 +467,14 @@ fn final_findings(
 fn offer_to_skip(finding: &mut Finding, origin: FaultOrigin) {
     let Some(path) = &finding.location.entry else { return };
     if finding.severity <= Severity::Info || finding.code == &code::LIMIT_SKIPPED {
+        return;
+    }
+
+    if veritar_archive::FileName::new(path).is_duplicity_archive()
+        && finding.code.on_error == code::OnError::Fail
+        && finding.severity == Severity::Error
+    {
+        finding.fix = Some("Get an intact copy of the file, or run `duplicity full`.".to_owned());
         return;
     }
 

@@ -5,6 +5,7 @@
 //!
 //! A *record* is a file with the digest or signature of another file, such as `SHA256SUMS`.
 
+use std::collections::BTreeSet;
 use std::fs::{File, TryLockError};
 use std::io::{self, PipeWriter};
 use std::os::unix::ffi::OsStrExt as _;
@@ -15,12 +16,14 @@ use std::sync::Arc;
 use veritar_archive::{ChangedFile, PackError, PackOptions, PackSummary, PathSelector, pack_all};
 use veritar_core::code;
 use veritar_core::{Finding, Location, escaped, normalized};
+use veritar_history::VerifiedSets;
 use veritar_io::{ArchivePath, Child};
 use veritar_rule::{BackupDirectory, RuleSet, built_in_rules};
 
 use crate::archive::Archive;
 use crate::compare::Record;
 use crate::conclusion::ReadArchive;
+use crate::duplicity::Chains;
 use crate::error::Error;
 use crate::members::MemberDigest;
 use crate::objects::pack_objects;
@@ -70,19 +73,39 @@ impl PackedDirectory {
         }
     }
 
-    /// Packs the directory and passes the tar to `read`. The second argument of `read` says whether the digests of the
-    /// members are needed.
+    /// Returns the chains of duplicity, unless the directory must be read as a whole. A checksum list covers them all.
+    pub(crate) fn chains<'k>(&self, known: &'k VerifiedSets, exclusions: &Exclusions) -> Option<Chains<'k>> {
+        let (mut children, directory) = (self.path.children().ok()?, exclusions.relative_path(&self.path));
+        children.retain(|child| {
+            !child.name.ends_with(b".par2")
+                && exclusions.matching(&[&directory[..], &child.name].concat()).next().is_none()
+        });
+        Chains::of(&children, known).filter(|_| !has_records(&children))
+    }
+
+    /// Returns the path that the file with this `name` has in the tar.
+    pub(crate) fn member_path(&self, name: &[u8]) -> Vec<u8> {
+        if self.prefix.is_empty() { name.to_vec() } else { [&self.prefix, name].join(&b'/') }
+    }
+
+    /// Packs the directory without the `omitted` files, and passes the tar to `read`. The second argument of `read`
+    /// says whether the digests of the members are needed.
     pub(crate) fn read(
-        self,
+        &self,
         lists: &FolderChecksums,
         exclusions: &Exclusions,
+        omitted: &BTreeSet<Vec<u8>>,
         read: impl FnOnce(Archive, bool) -> Result<ReadArchive, Error>,
     ) -> Result<ReadArchive, Error> {
         let name = self.path.name();
         let input_error = |error| Error::Input { archive: name.clone(), error };
         let is_engine_running = self.path.file().is_some_and(is_engine_running);
-        let excluded =
-            ExcludedPaths { exclusions, directory: exclusions.relative_path(&self.path), prefix: &self.prefix };
+        let excluded = ExcludedPaths {
+            exclusions,
+            omitted,
+            directory: exclusions.relative_path(&self.path),
+            prefix: &self.prefix,
+        };
 
         let (reader, writer) = io::pipe().map_err(input_error)?;
         let archive = Archive::of_folder(&name, reader);
@@ -174,6 +197,7 @@ fn has_records(children: &[Child]) -> bool {
 #[derive(Debug)]
 pub(crate) struct ExcludedPaths<'a> {
     exclusions: &'a Exclusions,
+    omitted: &'a BTreeSet<Vec<u8>>,
     /// The path of the packed directory, relative to the directory that the user named. The patterns are relative to
     /// the latter.
     directory: Vec<u8>,
@@ -184,7 +208,7 @@ pub(crate) struct ExcludedPaths<'a> {
 impl ExcludedPaths<'_> {
     /// Whether the path `below`, which is relative to the packed directory, is excluded.
     pub(crate) fn contains(&self, below: &[u8]) -> bool {
-        self.exclusions.matching(&[&self.directory, below].concat()).next().is_some()
+        self.omitted.contains(below) || self.exclusions.matching(&[&self.directory, below].concat()).next().is_some()
     }
 }
 

@@ -19,6 +19,7 @@ use crate::conclusion::ReadArchive;
 use crate::content::ContentCheck;
 use crate::digest::HashAlgorithms;
 use crate::directory::PackedDirectory;
+use crate::duplicity::{Chains, OmittedFiles};
 use crate::error::Error;
 use crate::options::{ReadOptions, VerifyOptions};
 use crate::outcome::{Outcome, Verdict};
@@ -59,7 +60,7 @@ pub(crate) fn read_with_sidecars(
     };
     let input_error = |error| Error::Input { archive: path.name(), error };
     if let Some(directory) = PackedDirectory::at(&path, &options.rules).map_err(input_error)? {
-        return read_directory(directory, &archive, options, secrets, member_digests);
+        return read_directory(&directory, &archive, options, secrets, member_digests);
     }
     if path.is_directory() {
         let message = "it is a directory that no rule set recognises as a backup; specify a backup file inside it";
@@ -86,18 +87,29 @@ pub(crate) fn read_with_sidecars(
 
 /// Reads the directory that `archive` refers to, by packing it.
 fn read_directory(
-    directory: PackedDirectory,
+    directory: &PackedDirectory,
     archive: &Archive,
     options: &VerifyOptions,
     secrets: &mut dyn SecretProvider,
     member_digests: MemberDigests,
 ) -> Result<ReadArchive, Error> {
-    let mut read = directory.read(&archive.lists, &archive.exclusions, |packed, needs_digests| {
-        let member_digests = if needs_digests { MemberDigests::Keep } else { member_digests };
-        let mut options = options.clone();
-        options.read.hashes.sha256 |= needs_digests && !options.read.hashes.any();
-        read_without_sidecars(packed.surveyed(archive.survey.clone()), &options, secrets, member_digests)
-    })?;
+    let mut read_without = |omitted: OmittedFiles, mut survey: SurveyRequest| {
+        survey.known_volumes =
+            omitted.known_volumes.iter().map(|(name, bytes)| (directory.member_path(name), *bytes)).collect();
+        directory.read(&archive.lists, &archive.exclusions, &omitted.names, |packed, needs_digests| {
+            let member_digests = if needs_digests { MemberDigests::Keep } else { member_digests };
+            let mut options = options.clone();
+            options.read.hashes.sha256 |= needs_digests && !options.read.hashes.any();
+            read_without_sidecars(packed.surveyed(survey), &options, secrets, member_digests)
+        })
+    };
+    let chains = archive.survey.verified_sets.as_ref().and_then(|known| directory.chains(known, &archive.exclusions));
+    let mut read =
+        read_without(chains.as_ref().map(Chains::omitted_for_newest).unwrap_or_default(), archive.survey.clone())?;
+    if let Some(chains) = chains {
+        read.other_chains =
+            chains.check_older(|omitted| Ok(read_without(omitted, SurveyRequest::default())?.conclude(options)));
+    }
 
     if !archive.records.is_empty() {
         let message = "the given digests were not compared, because a directory has no digest; put a list of \

@@ -486,9 +486,13 @@ fn unverified_server_gets_no_token() {
     assert_contains(&setup.run_to_error(), &["is for another name", "ucp.example.org", "--san"]);
     assert!(setup.ucp.ucp().requests.is_empty());
 
-    let setup = Setup::with_identity(Identity::self_signed(&["127.0.0.1"]), &archive(), no_hook());
-    assert_contains(&setup.run_to_error(), &["uses a CA certificate as its own"]);
+    let mut setup = Setup::with_identity(Identity::self_signed(&["127.0.0.1"]), &archive(), no_hook());
+    let pem = Identity::self_signed(&["127.0.0.1"]).ca.into_bytes();
+    let own = std::mem::replace(&mut setup.options.trusted_cas, TrustedCas::File { name: "ca.pem".to_owned(), pem });
+    assert_contains(&setup.run_to_error(), &["self-signed", "--ca"]);
     assert!(setup.ucp.ucp().requests.is_empty());
+    setup.options.trusted_cas = own;
+    assert!(setup.run().published.is_some());
 }
 
 #[test]

@@ -41,6 +41,7 @@ mod rules_test;
 mod saved_texts;
 mod scale;
 mod secrets_in_urls;
+mod servers;
 mod shelf;
 mod short_reports;
 mod site;

@@ -7,7 +7,7 @@ use super::{SourceFile, source_files};
 /// The modules of a directory that may import only earlier ones, with the path by which the code names that directory.
 /// Modules that are not listed come after all of them.
 const LAYERS: &[(&str, &str, &[&str])] = &[
-    ("io/", "crate::", &["tls", "source", "sha1", "sha256", "checksums", "path"]),
+    ("io/", "crate::", &["http", "source", "sha1", "sha256", "checksums", "path"]),
     ("archive/", "crate::", &["tar", "cpio", "zip", "detect", "pack", "unpack", "walk"]),
     (
         "history/",
@@ -48,6 +48,7 @@ const LAYERS: &[(&str, &str, &[&str])] = &[
             "observations",
             "options",
             "readiness",
+            "acceptance",
             "alarms",
             "details",
             "policy",

@@ -116,6 +116,8 @@ pub fn classify(name: FileName<'_>, head: &[u8], origin: ContentOrigin) -> Conte
 fn classify_unrecognised(name: FileName<'_>, head: &[u8], origin: ContentOrigin, has_plain_name: bool) -> ContentKind {
     match origin {
         ContentOrigin::Member if has_plain_name && is_unsupported_backup(head) => ContentKind::Unsupported,
+        ContentOrigin::Found if is_failed_dump(name, head) => ContentKind::ErrorMessage,
+        ContentOrigin::Found if is_unknown_inside_layers(name) && begins_with_setting(head) => ContentKind::Ordinary,
         // A message is only recognised as a whole.
         ContentOrigin::Found if name.promise() == ExpectedContent::Data && !head.starts_with(b"PK") => {
             match other_content(name, head.get(..BLOCK_BYTES).unwrap_or(head)) {
@@ -131,6 +133,37 @@ fn classify_unrecognised(name: FileName<'_>, head: &[u8], origin: ContentOrigin,
         ContentOrigin::Found if has_plain_name => other_content(name, head.get(..BLOCK_BYTES).unwrap_or(head)),
         _ => other_content(name, head),
     }
+}
+
+fn is_unknown_inside_layers(name: FileName<'_>) -> bool {
+    matches!(name.promise(), ExpectedContent::Data | ExpectedContent::Hint) && name.has_layer_suffix()
+}
+
+/// Whether layers that are named like a backup hold a server's refusal, or one sentence in any language.
+fn is_failed_dump(name: FileName<'_>, head: &[u8]) -> bool {
+    const MAX_SENTENCE_BYTES: usize = 200;
+
+    if !is_unknown_inside_layers(name)
+        || !name.suggests_export()
+        || name.has_inner_suffix(&["htm", "html"])
+        || !is_text(head)
+    {
+        return false;
+    }
+    let text = head.trim_ascii().to_ascii_lowercase();
+    let is_prose = text.contains(&b' ') && !text.iter().any(|byte| byte.is_ascii_digit() || b"\n=,;{[".contains(byte));
+    let is_sentence =
+        head.len() <= MAX_SENTENCE_BYTES && (text.is_empty() || is_prose || text.starts_with(b"{\"message\""));
+    is_sentence || super::export::is_error_answer(&text)
+}
+
+/// Whether text begins like `ERROR_EMAIL=…` or `error_log …;`, which is no message despite its words.
+fn begins_with_setting(head: &[u8]) -> bool {
+    let line = head.split(|byte| *byte == b'\n').next().unwrap_or_default().trim_ascii();
+    let (key, rest) =
+        line.split_at(line.iter().take_while(|byte| byte.is_ascii_alphanumeric() || **byte == b'_').count());
+    let has_value = rest.trim_ascii().starts_with(b"=") || (rest.starts_with(b" ") && rest.ends_with(b";"));
+    key.contains(&b'_') && has_value && is_text(head)
 }
 
 /// Recognises the unsupported formats that hold backups under any name: dumps of MongoDB, 7z, rar and lzop.

@@ -68,7 +68,7 @@ pub(super) fn detect_export(name: FileName<'_>, head: &[u8], origin: ContentOrig
 }
 
 /// Whether `text` is a web page, or a single document that begins with an error. A stack trace can make it long.
-fn is_error_answer(text: &[u8]) -> bool {
+pub(super) fn is_error_answer(text: &[u8]) -> bool {
     let start: Vec<u8> =
         text.iter().take(DOCUMENT_START_BYTES).copied().filter(|byte| !byte.is_ascii_whitespace()).collect();
     let Some(fields) = start.strip_prefix(b"{") else {
@@ -88,6 +88,14 @@ fn is_table(text: &[u8]) -> bool {
     let mut lines = text.split(|byte| *byte == b'\n');
     let (header, row) = (lines.next().unwrap_or_default(), lines.next().unwrap_or_default());
     let has_columns = b",;\t|".iter().any(|separator| header.contains(separator) && row.contains(separator));
-    let is_message = memchr::memmem::find(header, b": ").is_some();
+    // A column can have a title such as `Q1: name`, but then all rows have as many columns.
+    let is_rectangular = |separator: &u8| {
+        let count = |line: &[u8]| memchr::memchr_iter(*separator, line).count();
+        count(header) > 0 && text.trim_ascii_end().split(|byte| *byte == b'\n').all(|line| count(line) == count(header))
+    };
+    let complains =
+        mentions(&header.to_ascii_lowercase(), &["error", "fatal", "fail", "denied", "warning", "usage", "not "]);
+    let is_message =
+        mentions(header, &[": "]) && (complains || mentions(row, &[": "]) || !b",;\t|".iter().any(is_rectangular));
     text.len() > MAX_MESSAGE_BYTES || (has_columns && !is_message)
 }

@@ -51,6 +51,9 @@ const REPORT_SUFFIXES: &[&str] =
 /// The words that name a log of the system.
 const LOG_WORDS: &[&str] = &["btmp", "dmesg", "log", "logs", "maillog", "mainlog", "messages", "syslog", "wtmp"];
 
+/// These words only name a log that has been rotated, as in `mail.err.2.gz` or `secure-20270131.gz`.
+const ROTATED_LOG_WORDS: &[&str] = &["cron", "debug", "err", "info", "out", "secure", "spooler", "warn"];
+
 /// The last component of a path, together with the content that it promises.
 #[derive(Debug, Clone, Copy)]
 pub struct FileName<'a> {
@@ -120,7 +123,11 @@ impl<'a> FileName<'a> {
     /// Whether the last word before any numbers and layers names a log, as in `syslog.2.gz` or `access_log-1221.xz`.
     pub fn is_log(self) -> bool {
         let mut words = without_layer_suffixes(self.name).rsplit(|byte| !byte.is_ascii_alphabetic());
-        words.find(|word| !word.is_empty()).is_some_and(|word| is_one_of(word, LOG_WORDS))
+        let Some(word) = words.find(|word| !word.is_empty()) else { return false };
+        let is_rotated =
+            without_layer_suffixes(self.name).last().is_some_and(u8::is_ascii_digit) && !mentions_backup(self.name);
+        is_one_of(word, LOG_WORDS)
+            || (is_rotated && (is_one_of(word, ROTATED_LOG_WORDS) || self.name.starts_with(b"log.")))
     }
 
     /// Whether the name is that of a zip archive, with or without layers: `site.zip`, `site.zip.gpg`.

@@ -18,6 +18,7 @@ use super::clusters::Cluster;
 use super::history::ClusterHistory;
 use super::images;
 use super::selection::{self, Candidates};
+use crate::acceptance::Acceptances;
 use crate::cluster::BackupSet;
 use crate::losses::Censuses;
 use crate::options::AuditOptions;
@@ -84,9 +85,8 @@ pub(crate) fn check_cluster(
 
     let offered_parts = parts.iter().chain(&to_restore).chain(earlier.iter().flatten());
     let offered: BTreeSet<usize> = offered_parts.filter_map(|part| part.archive).collect();
-    let warnings =
-        offered.into_iter().filter_map(|index| records.get(index)).flat_map(|part| run_warnings(part, records));
-    findings.extend(warnings.map(override_severity));
+    let warnings = |part| run_warnings(part, records, &Acceptances::of_part(part, options));
+    findings.extend(offered.iter().filter_map(|index| records.get(*index)).flat_map(warnings).map(override_severity));
     let verdict = Readiness::of(&findings, options.fail_on_warning);
 
     let mut archives = cluster.archives.clone();

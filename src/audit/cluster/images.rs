@@ -17,6 +17,7 @@ use veritar_history::cluster::registry_origin::{is_storage, is_undated_storage};
 use veritar_history::cluster::{AuditedArchive as _, PartKind};
 use veritar_history::document::{ArchiveRecord, Blob, RegistryBlobs, TaggedImage};
 
+use crate::acceptance::Acceptances;
 use crate::options::AuditOptions;
 use crate::part::{Part, PartStatus};
 
@@ -69,7 +70,13 @@ fn compare(metadata: &ArchiveRecord, images: &ArchiveRecord, options: &AuditOpti
     for (code, missing) in missing_by_cause(&needed, &unused, &order) {
         if !missing.is_empty() {
             let message = format!("{}: {images_name} lacks {}", code.title, describe(&missing));
-            findings.push(Finding::new(code, Location::whole(), message));
+            let finding = Finding::new(code, Location::whole(), message);
+            let (accepted, event) = (Acceptances::of_part(metadata, options), format!("{}/{}", code.id, missing.len()));
+            if *code != code::AUDIT_IMAGES_DELETED {
+                findings.push(finding);
+            } else if !accepted.covers(&event, metadata.taken()) {
+                findings.push(accepted.offer(finding, "the images were deleted on purpose", &event, metadata.taken()));
+            }
         }
     }
     findings.extend(report_changed(&[needed.changed, unused.changed, optional.changed].concat(), &images_name));

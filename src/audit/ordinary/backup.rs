@@ -248,6 +248,11 @@ impl Backup {
         recorded.or(self.labelled_base.as_ref()).map(String::as_str)
     }
 
+    pub(super) fn is_named_differential(&self) -> bool {
+        let mut words = base_name_str(&self.path).split(|letter: char| !letter.is_alphabetic());
+        words.any(|word| word.ends_with("diff") || word.starts_with("differen"))
+    }
+
     pub(crate) fn size(&self) -> Option<BackupSize> {
         Some(BackupSize::new(self.content_bytes?, self.volatile_bytes))
     }

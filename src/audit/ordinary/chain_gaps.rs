@@ -9,7 +9,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use jiff::SignedDuration;
 use jiff::civil::Weekday;
 use jiff::tz::TimeZone;
-use veritar_core::{base_name_str, counted, escaped_short, parent_path_str, to_u64};
+use veritar_core::{code, counted, escaped_short, parent_path_str, to_u64};
 use veritar_history::document::{ArchiveRecord, ChainPosition};
 use veritar_history::{MaxAge, SeriesTable};
 
@@ -30,6 +30,8 @@ pub(super) struct ChainGap {
     /// Whether the chain counts as broken.
     pub(super) is_error: bool,
     pub(super) message: String,
+    /// Its name for an acceptance, which changes if the gap grows. A gap that a receipt proves has none.
+    pub(super) event: Option<String>,
 }
 
 /// Returns the gaps by the position of the backup that follows each. `has_history` says that `backups` includes
@@ -72,10 +74,13 @@ pub(super) fn find(
     let mut gaps = BTreeMap::new();
     for (position, previous, backup) in increments() {
         if let Some(gap) = recorded_gap(previous, backup) {
-            gaps.insert(position, ChainGap { is_error: true, message: format!("{} {gap}", backup.name()) });
+            gaps.insert(
+                position,
+                ChainGap { is_error: true, event: None, message: format!("{} {gap}", backup.name()) },
+            );
             continue;
         }
-        if backup.confirmed_base().is_some() || backup.skips_increments {
+        if backup.confirmed_base().is_some() || (backup.skips_increments && listing(backup).is_none()) {
             continue;
         }
 
@@ -88,7 +93,7 @@ pub(super) fn find(
         let is_on_time = is_late == Some(false) && intervals.len() > MIN_INTERVALS && !skips_number;
         let has_pause = is_late == Some(true) && usual >= Some(HALF_A_DAY);
         // A differential backup needs only the full one.
-        let is_differential = base_name_str(&backup.path).contains("diff");
+        let is_differential = backup.skips_increments || backup.is_named_differential();
 
         let evidence = if unknown > 0 && !(is_on_time && has_exclusions) {
             format!("it leaves out at least {} that the earlier archives lack", counted(unknown, "unchanged file"))
@@ -107,7 +112,8 @@ pub(super) fn find(
             format!("{} {verb} an archive that was made after {}: {evidence}", backup.name(), previous.name());
         // Without listings, receipts or a history, nothing else would show that an archive was deleted.
         let is_only_sign = listing(backup).is_none() && backup.sequence.is_none() && !has_history;
-        gaps.insert(position, ChainGap { is_error: is_certain || is_only_sign, message });
+        let event = Some(format!("{}/{}", code::AUDIT_CHAIN_GAP.id, previous.name()));
+        gaps.insert(position, ChainGap { is_error: is_certain || is_only_sign, message, event });
     }
     gaps
 }

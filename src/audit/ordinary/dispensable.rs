@@ -91,8 +91,10 @@ fn dispensable_in(
     }
     // A size that has collapsed never becomes the usual one, so the backups that show the usual size are kept.
     let newest_full = backups.iter().rposition(|backup| !backup.is_incremental && backup.content_bytes.is_some());
-    if let Some(decline) = newest_full.and_then(|newest| trends::sizes(backups).declines.remove(&newest)) {
-        let usual = backups.iter().take(decline.last_usual + 1).rev().take(KEPT_BACKUPS);
+    if let Some(decline) = newest_full.and_then(|newest| trends::sizes(backups, &|_| false).declines.remove(&newest)) {
+        // The first smaller one shows the usual size to an audit that accepts it.
+        let usual =
+            backups.iter().take(decline.last_usual + 1).rev().take(KEPT_BACKUPS).chain(backups.get(decline.first_low));
         for index in usual.filter_map(candidate) {
             dispensable.remove(&index);
         }

@@ -1,6 +1,6 @@
 //! Proposes tables for the series that an audit has inferred.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeSet;
 use std::fmt;
 use std::path::Path;
 
@@ -14,6 +14,7 @@ use veritar_io::absolute_spellings;
 
 use super::grouping::{Group, Member};
 use super::{AllSeries, Series, backup};
+use crate::acceptance::confine_to_table;
 
 /// A report has at most this many tables as advice, because each is compared with all files.
 const MAX_ADVISED: usize = 10;
@@ -46,16 +47,9 @@ struct Placed<'a> {
 }
 
 impl<'a> AllSeries<'a> {
-    /// Returns a table for each series. Those that the user has stated stay as they are.
-    pub(super) fn drafts(&self, groups: &[&Group<'a>], listed: &[Series]) -> Vec<Draft> {
-        let stated = listed
-            .iter()
-            .filter_map(|series| series.table.as_ref())
-            .chain(groups.iter().filter_map(|group| group.table));
-        let stated: BTreeMap<&String, &SeriesTable> = stated.map(|table| (&table.name, table)).collect();
-        let mut drafts: Vec<Draft> =
-            stated.into_values().map(|table| Draft { table: Some(table.clone()), comments: Vec::new() }).collect();
-
+    /// Returns a table for each series that has none.
+    pub(super) fn drafts(&self, groups: &[&Group<'a>]) -> Vec<Draft> {
+        let mut drafts = Vec::new();
         let mut names = self.table_names();
         let mut drafted = BTreeSet::new();
         for group in groups.iter().filter(|group| group.table.is_none() && !group.follows_other_job()) {
@@ -68,13 +62,20 @@ impl<'a> AllSeries<'a> {
         drafts
     }
 
-    /// Gives a table to each series with a finding that rests on a guess.
+    /// Gives a table to each series with a finding that rests on a guess, or whose advice needs one.
     pub(super) fn add_advice(&self, listed: &mut [Series]) {
         let mut names = self.table_names();
-        let guessed = listed
-            .iter_mut()
-            .filter(|series| series.table.is_none() && series.draft.is_none() && rests_on_guess(series));
-        for series in guessed.take(MAX_ADVISED) {
+        let mut advised = Vec::new();
+        for series in listed {
+            let mut needs_table = rests_on_guess(series);
+            for finding in &mut series.findings {
+                needs_table |= confine_to_table(finding) && finding.severity > Severity::Info;
+            }
+            if needs_table && series.table.is_none() && series.draft.is_none() {
+                advised.push(series);
+            }
+        }
+        for series in advised.into_iter().take(MAX_ADVISED) {
             let Some((group, _)) = self.groups.iter().find(|(group, _)| group.name == series.name) else { continue };
             let draft = self.draft(group, &mut names);
             if draft.table.as_ref().is_some_and(|table| !self.is_late_by_both(series, table)) {

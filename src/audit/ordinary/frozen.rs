@@ -11,6 +11,7 @@ use veritar_history::ItemKind;
 use veritar_history::document::ArchiveRecord;
 
 use super::backup::Backup;
+use crate::acceptance::Acceptances;
 use crate::losses::Censuses;
 
 /// Data is frozen once it has been the same on this many further days with a backup.
@@ -38,7 +39,12 @@ enum Aspect {
 }
 
 /// Returns a warning if the files, or a database, have frozen.
-pub(super) fn check(backups: &[Backup], records: &[ArchiveRecord], censuses: Censuses<'_>) -> Option<Finding> {
+pub(super) fn check(
+    backups: &[Backup],
+    records: &[ArchiveRecord],
+    censuses: Censuses<'_>,
+    accepted: &Acceptances<'_>,
+) -> Option<Finding> {
     let intact = backups.iter().rev().filter(|backup| backup.is_comparable);
     let mut runs: Vec<(Timestamp, &Backup)> = intact.filter_map(|backup| Some((backup.start()?, backup))).collect();
     runs.dedup_by(|(earlier, _), (later, _)| later.duration_since(*earlier) < MIN_INTERVAL);
@@ -63,14 +69,18 @@ pub(super) fn check(backups: &[Backup], records: &[ArchiveRecord], censuses: Cen
         }
     }
 
-    let (aspect, last_change) = histories.iter().find_map(|(aspect, states)| Some((aspect, frozen_since(states)?)))?;
+    let event = code::AUDIT_FROZEN.id;
+    let time = |age: usize| runs.get(age).map(|(time, _)| *time);
+    let mut frozen = histories.iter().filter_map(|(aspect, states)| Some((aspect, frozen_since(states)?)));
+    let (aspect, last_change) = frozen.find(|(_, age)| !accepted.covers_change(event, time(age + 1), time(*age)))?;
     let subject = match aspect {
         Aspect::Tables(name) if !name.is_empty() => format!("the database {}", escaped_short(name.as_bytes())),
         _ => "the data".to_owned(),
     };
     let date = runs.get(last_change)?.0.strftime("%Y-%m-%d");
     let message = format!("{subject} changed in nearly every backup up to {date}, and has been the same since");
-    Some(Finding::new(&code::AUDIT_FROZEN, Location::whole(), message))
+    let warning = Finding::new(&code::AUDIT_FROZEN, Location::whole(), message);
+    Some(accepted.offer(warning, "that data is no longer in use", event, time(last_change)))
 }
 
 /// Returns the position of the last change in `states`, which are sorted newest first, if the data has frozen then.

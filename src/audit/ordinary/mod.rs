@@ -15,6 +15,7 @@ mod checks;
 mod cluster_signs;
 mod contents;
 mod copies;
+mod differentials;
 mod dispensable;
 mod drafts;
 mod expected;
@@ -141,6 +142,11 @@ impl SeriesAudit {
         self.counted().iter().any(|series| series.alarms().next().is_some())
     }
 
+    /// Whether there is any series, even if it was not checked.
+    pub fn has_series(&self) -> bool {
+        !self.listed.is_empty() || !self.left_out.is_empty()
+    }
+
     pub(crate) fn left_out(&self) -> impl Iterator<Item = &str> {
         self.left_out.iter().map(|(name, _)| &**name)
     }
@@ -157,6 +163,8 @@ pub struct Series {
     pub findings: Vec<Finding>,
     /// The positions in `findings` of the warnings that a quiet audit leaves out this time.
     pub(crate) muted: BTreeSet<usize>,
+    /// The start of each reported pause of the job, by the position of its finding.
+    pub(crate) pauses: BTreeMap<usize, Timestamp>,
     /// Whether the next backup seems to be running.
     is_being_written: bool,
     /// A short form of the name, which is safe to use in commands and differs between the series of an audit.
@@ -194,6 +202,7 @@ impl Series {
             findings,
             table: Some(table.clone()),
             muted: BTreeSet::new(),
+            pauses: BTreeMap::new(),
             is_being_written: false,
             label: String::new(),
             backups: Vec::new(),
@@ -286,13 +295,10 @@ impl Series {
         Some(now.duration_since(start)).filter(|lost| !lost.is_negative())
     }
 
-    /// Returns the first losses that the archives to restore also have.
+    /// Returns the losses that the archives to restore also have.
     fn unrestored_losses(&self) -> impl Iterator<Item = &Loss> {
         let position = |loss: &Loss| self.backups.iter().position(|backup| backup.path == loss.last.archive);
-        self.losses
-            .iter()
-            .take(crate::losses::MAX_NAMED)
-            .filter(move |loss| position(loss) < self.to_restore.last().copied())
+        self.losses.iter().filter(move |loss| position(loss) < self.to_restore.last().copied())
     }
 }
 
@@ -413,7 +419,7 @@ impl<'a> AllSeries<'a> {
             backup::log_history(&series.backups);
         }
         if options.series.wants_drafts {
-            audit.drafts = self.drafts(&own_groups, &audit.listed);
+            audit.drafts = self.drafts(&own_groups);
         }
         steps::coordinate(&mut audit.listed, self.records);
         audit.listed.sort_by_key(|series| !self.is_counted(series, has_cluster));

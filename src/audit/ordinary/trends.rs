@@ -41,6 +41,8 @@ pub(super) struct Decline {
     pub(super) usual: u64,
     /// The position of the last backup before the decline.
     pub(super) last_usual: usize,
+    /// The position of the first backup with the lower value.
+    pub(super) first_low: usize,
 }
 
 /// The declines of one quantity.
@@ -58,15 +60,18 @@ struct Sample<T> {
     time: Option<Timestamp>,
 }
 
+/// Says whether the user has accepted a drop at a position. The lower value is then the usual one at once.
+pub(super) type AcceptedDrops<'a> = &'a dyn Fn(usize) -> bool;
+
 /// Follows the size of the content of the intact full backups.
-pub(super) fn sizes(backups: &[Backup]) -> Trend {
+pub(super) fn sizes(backups: &[Backup], is_accepted: AcceptedDrops<'_>) -> Trend {
     let full = backups.iter().enumerate().filter(|(_, backup)| !backup.is_incremental);
     let samples = full.filter_map(|(position, backup)| {
         // Without a time, the size of what may be an increment never becomes the usual one.
         let time = if backup.has_only_new_files { None } else { backup.start() };
         Some(Sample { position, value: backup.size()?, time })
     });
-    follow(samples, shrinkage)
+    follow(samples, shrinkage, is_accepted)
 }
 
 fn shrinkage(size: BackupSize, earlier: &[BackupSize]) -> Option<(u64, u64)> {
@@ -79,23 +84,33 @@ pub(super) fn file_size_of_first(backups: &[Backup]) -> Option<(usize, Decline)>
     let full = || backups.iter().enumerate().filter(|(_, backup)| !backup.is_incremental);
     let (position, first) = full().find(|(_, backup)| backup.content_bytes.is_some())?;
     let earlier: Vec<u64> = full().take_while(|(other, _)| *other < position).map(|(_, backup)| backup.bytes).collect();
-    let decline = Decline { value: first.bytes, usual: usual_size(&earlier)?, last_usual: position.checked_sub(1)? };
+    let decline = Decline {
+        value: first.bytes,
+        usual: usual_size(&earlier)?,
+        last_usual: position.checked_sub(1)?,
+        first_low: position,
+    };
     is_much_smaller(decline.value, decline.usual).then_some((position, decline))
 }
 
 /// Compares the file size of the newest backup with those of the others, for files that cannot be read.
-pub(super) fn file_size_of_newest(backups: &[Backup]) -> Option<Decline> {
+pub(super) fn file_size_of_newest(backups: &[Backup], is_accepted: AcceptedDrops<'_>) -> Option<Decline> {
     let full = backups.iter().enumerate().filter(|(_, backup)| !backup.is_incremental);
     let samples = full.map(|(position, backup)| Sample {
         position,
         value: BackupSize::new(backup.bytes, None),
         time: backup.start(),
     });
-    follow(samples, shrinkage).declines.remove(&backups.len().checked_sub(1)?)
+    follow(samples, shrinkage, is_accepted).declines.remove(&backups.len().checked_sub(1)?)
 }
 
 /// Follows the compression ratio of the backups that are compressed in the same way as `newest`.
-pub(super) fn ratios(backups: &[Backup], newest: &ArchiveRecord, records: &[ArchiveRecord]) -> Trend {
+pub(super) fn ratios(
+    backups: &[Backup],
+    newest: &ArchiveRecord,
+    records: &[ArchiveRecord],
+    is_accepted: AcceptedDrops<'_>,
+) -> Trend {
     let mut samples = Vec::new();
     let mut full_bytes = 0;
     for (position, backup) in backups.iter().enumerate() {
@@ -114,7 +129,7 @@ pub(super) fn ratios(backups: &[Backup], newest: &ArchiveRecord, records: &[Arch
             samples.push(Sample { position, value, time: backup.start() });
         }
     }
-    follow(samples.into_iter(), collapse)
+    follow(samples.into_iter(), collapse, is_accepted)
 }
 
 /// Returns the compression formats of an archive, including the one inside OpenPGP.
@@ -140,26 +155,32 @@ fn collapse(ratio: u64, earlier: &[u64]) -> Option<(u64, u64)> {
 fn follow<T: Copy>(
     samples: impl Iterator<Item = Sample<T>>,
     find_drop: impl Fn(T, &[T]) -> Option<(u64, u64)>,
+    is_accepted: AcceptedDrops<'_>,
 ) -> Trend {
     let mut trend = Trend::default();
     let mut usual_values: Vec<T> = Vec::new();
     let mut last_usual = 0;
+    let mut first_low = None;
     // These are the times of the backups since `last_usual`.
     let mut low_times: Vec<Option<Timestamp>> = Vec::new();
 
     for Sample { position, value, time } in samples {
         if let Some((value, usual)) = find_drop(value, &usual_values) {
-            let decline = Decline { value, usual, last_usual };
+            let decline = Decline { value, usual, last_usual, first_low: *first_low.get_or_insert(position) };
             low_times.push(time);
-            if !has_settled(decline, &low_times) {
+            if is_accepted(position) {
+                trend.settled = None;
+            } else if has_settled(decline, &low_times) {
+                trend.settled = Some(decline);
+            } else {
                 trend.declines.insert(position, decline);
                 continue;
             }
-            trend.settled = Some(decline);
             usual_values.clear();
         }
         usual_values.push(value);
         last_usual = position;
+        first_low = None;
         low_times.clear();
     }
     trend

@@ -289,7 +289,8 @@ fn problems(audit: &Audit) -> String {
     }
     let of_series = all_series.iter().flat_map(|series| &series.findings);
     let findings = audit.sets.iter().flat_map(|set| &set.findings).chain(of_series);
-    match findings.filter(|finding| warns_of_loss(finding)).count() {
+    let unnamed = all_series.iter().flat_map(|series| series.losses.iter().skip(crate::losses::MAX_NAMED));
+    match findings.filter(|finding| warns_of_loss(finding)).count() + unnamed.filter(|loss| !loss.is_severe).count() {
         0 => text,
         count => format!("{text}; {} about lost data", counted(count, "warning")),
     }

@@ -36,8 +36,8 @@ use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use jiff::{SignedDuration, Timestamp};
 use serde::{Deserialize, Serialize};
 use veritar_core::hex;
-use veritar_history::SeriesTables;
 use veritar_history::document::{ArchiveRecord, Overall, Unverified};
+use veritar_history::{SeriesTables, VerifiedSets};
 use veritar_io::{ArchivePath, map_in_parallel};
 use veritar_verify::{FolderChecksums, VerifyOptions};
 
@@ -141,6 +141,9 @@ struct ResultEntry {
     /// The last intact file at this path.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     intact: Option<IntactFile>,
+    /// The intact sets in a directory of duplicity.
+    #[serde(default, skip_serializing_if = "VerifiedSets::is_empty")]
+    verified_sets: VerifiedSets,
 }
 
 /// The state of the stored entry for an archive.
@@ -243,6 +246,7 @@ impl Results {
             Stored::Current(entry) | Stored::Outdated(_, Some(entry)) => entry.intact_file(archive, &version),
             Stored::Nothing | Stored::Outdated(_, None) => None,
         };
+        let verified_sets = self.reusable_sets(archive, &stored);
         let mut attempts = 0;
         if let Stored::Current(entry) = stored {
             if self.is_settled(&entry) {
@@ -281,6 +285,7 @@ impl Results {
             has_history: true,
             is_reported: false,
             intact,
+            verified_sets,
         };
         self.claim(archive, entry, has_no_entry)
     }
@@ -327,6 +332,7 @@ impl Results {
                     entry.intact = IntactFile::compare(entry.intact.take(), report, stamp).map(|file| file.at(archive));
                 }
                 entry.time = Timestamp::now();
+                entry.verified_sets = reuse::sets_to_keep(report);
                 let report = without_secret_names(report.clone());
                 entry.has_history = self.add_to_history(archive, &report);
                 entry.archive = Some(report);

@@ -6,6 +6,7 @@ use std::collections::BTreeMap;
 
 use jiff::{SignedDuration, Timestamp};
 use serde::{Deserialize, Serialize};
+use veritar_core::code;
 use veritar_io::ArchivePath;
 
 use super::Results;
@@ -34,8 +35,18 @@ impl Results {
         let known: BTreeMap<String, Reminder> = serde_json::from_slice(&stored).unwrap_or_default();
 
         let now = audit.options.restore_time;
-        let mut current = BTreeMap::new();
+        // Pauses have no count. They are remembered for a while, because they are not listed while a series is too old.
+        let mut current = known.clone();
+        current.retain(|_, pause| pause.printed == 0 && now.duration_since(pause.last).abs() < INTERVAL * 2);
         for series in &mut audit.series.listed {
+            // A pause is printed once, and not at all if the backup before it was already reported as too old.
+            for (position, start) in &series.pauses {
+                let key = blake3::hash(format!("{} {}", series.name, start.as_second()).as_bytes()).to_string();
+                if known.contains_key(&key) && *series.findings[*position].code == code::AUDIT_MISSED {
+                    series.muted.insert(*position);
+                }
+                current.insert(key, Reminder { printed: 0, last: now });
+            }
             for (position, description) in series.lasting_warnings() {
                 let key = blake3::hash(description.as_bytes()).to_string();
                 let mut reminder = known.get(&key).copied().unwrap_or_default();

@@ -2,14 +2,35 @@
 
 use tracing::debug;
 use veritar_core::code;
+use veritar_history::VerifiedSets;
 use veritar_history::cluster::AuditedArchive as _;
-use veritar_history::document::Overall;
+use veritar_history::document::{ArchiveRecord, Overall};
 use veritar_io::ArchivePath;
 
 use super::{MAX_ATTEMPTS, MAX_RUN, ResultEntry, Results, Role, Stored};
 use crate::record::is_other_file;
 
+/// Returns the sets of duplicity that the next audit need not read. It must repeat any problem, so it then reads all.
+pub(super) fn sets_to_keep(report: &ArchiveRecord) -> VerifiedSets {
+    let chain = report.duplicity().filter(|_| report.is_intact() && report.problems().next().is_none());
+    chain.map(|chain| chain.verified_sets.clone()).unwrap_or_default()
+}
+
 impl Results {
+    /// Returns the intact sets of duplicity in a directory that this run has started to verify.
+    pub fn verified_sets(&self, archive: &ArchivePath) -> VerifiedSets {
+        self.started().get(archive).map(|entry| entry.verified_sets.clone()).unwrap_or_default()
+    }
+
+    pub(super) fn reusable_sets(&self, archive: &ArchivePath, stored: &Stored) -> VerifiedSets {
+        match stored {
+            Stored::Outdated(_, Some(entry)) if entry.settings == self.settings_for(archive) => {
+                entry.verified_sets.clone()
+            }
+            _ => VerifiedSets::new(),
+        }
+    }
+
     /// Returns whether an entry is final, so that its archive need not be verified again now.
     pub(super) fn is_settled(&self, entry: &ResultEntry) -> bool {
         self.why_unsettled(entry).is_none()

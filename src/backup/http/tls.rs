@@ -1,12 +1,7 @@
-//! Builds the TLS configuration from the CA certificates that the user trusts.
+//! Loads the CA certificates that the user trusts.
 
-use std::sync::Arc;
-
-use rustls::pki_types::CertificateDer;
-use rustls::pki_types::pem::PemObject as _;
-use rustls::{ClientConfig, RootCertStore};
 use veritar_core::{escaped_message, escaped_short};
-use veritar_io::tls_provider;
+use veritar_io::http::Trust;
 
 use crate::error::BackupError;
 
@@ -25,48 +20,21 @@ pub enum TrustedCas {
 }
 
 impl TrustedCas {
-    fn root_store(&self) -> Result<RootCertStore, BackupError> {
-        let mut store = RootCertStore::empty();
+    pub(crate) fn load(&self) -> Result<Trust, BackupError> {
         match self {
-            Self::File { name, pem } => {
-                let invalid = |reason: &str| {
-                    BackupError::Usage(format!(
-                        "cannot use {} as UCP's CA: {reason}; give certificates in PEM format, such as those from \
-                         https://HOST/ca",
-                        escaped_short(name.as_bytes())
-                    ))
-                };
-                for certificate in CertificateDer::pem_slice_iter(pem) {
-                    let certificate = certificate.map_err(|error| invalid(&escaped_message(&error.to_string())))?;
-                    store.add(certificate).map_err(|error| invalid(&escaped_message(&error.to_string())))?;
-                }
-                if store.is_empty() {
-                    return Err(invalid("it contains no certificate"));
-                }
-            }
-            Self::System => {
-                let loaded = rustls_native_certs::load_native_certs();
-                store.add_parsable_certificates(loaded.certs);
-                if store.is_empty() {
-                    let errors: Vec<String> =
-                        loaded.errors.iter().map(|error| escaped_message(&error.to_string())).collect();
-                    let errors = if errors.is_empty() { "none found".to_owned() } else { errors.join("; ") };
-                    return Err(BackupError::Usage(format!(
-                        "this system has no trusted CA certificates ({errors}); install them, or set SSL_CERT_FILE"
-                    )));
-                }
-            }
+            Self::File { name, pem } => Trust::default().with_named(pem).map_err(|reason| {
+                BackupError::Usage(format!(
+                    "cannot use {} as UCP's CA: {}; give certificates in PEM format, such as those from https://HOST/ca",
+                    escaped_short(name.as_bytes()),
+                    escaped_message(&reason)
+                ))
+            }),
+            Self::System => Trust::of_system().map_err(|reason| {
+                BackupError::Usage(format!(
+                    "this system has no trusted CA certificates ({}); install them, or set SSL_CERT_FILE",
+                    escaped_message(&reason)
+                ))
+            }),
         }
-        Ok(store)
-    }
-
-    pub(crate) fn client_config(&self) -> Result<Arc<ClientConfig>, BackupError> {
-        let provider = Arc::new(tls_provider());
-        let builder = ClientConfig::builder_with_provider(provider).with_safe_default_protocol_versions();
-        let builder = builder
-            .map_err(|error| BackupError::Refused(format!("failed to set up TLS: {error}; please report this")))?;
-        let mut config = builder.with_root_certificates(self.root_store()?).with_no_client_auth();
-        config.alpn_protocols = vec![b"http/1.1".to_vec()];
-        Ok(Arc::new(config))
     }
 }

@@ -330,8 +330,15 @@ fn run(
             let is_secret = outcome.packaging().is_encrypted() || !receipt.is_unencrypted();
             let mut baseline = succession::baseline(receipt, series, directory, options, context);
             let census = if census_use == CensusUse::Compare { outcome.facts.census.as_deref() } else { None };
-            if let Some((previous, census)) = succession::latest_good(series, receipt).zip(census) {
-                succession::add_missing_items(&mut baseline, previous, census, named_paths, options, context);
+            if let Some(census) = census {
+                succession::add_missing_items(
+                    &mut baseline,
+                    &series.peers(receipt),
+                    census,
+                    named_paths,
+                    options,
+                    context,
+                );
             }
             // An incomplete baseline would end the protection of last copies. Without one, the next run continues from
             // the earlier receipts, and reads this archive.

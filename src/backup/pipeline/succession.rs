@@ -4,7 +4,7 @@
 
 use veritar_core::{KnownSecrets, Secret, escaped_path, escaped_short};
 use veritar_history::document::{ChainPosition, DatabaseIdentity, Overall, Receipt, RunFinding, last_without_baseline};
-use veritar_history::{Baseline, Census, ItemChoices, Level};
+use veritar_history::{Baseline, Census, ItemChoices, Level, Sighting};
 use veritar_verify::{BackupSurvey, SurveyRequest, Verification, verify_with_facts};
 
 use super::BackupOptions;
@@ -132,24 +132,40 @@ fn read_last_chain(baseline: &mut Baseline, receipts: &[&Receipt], options: &Bac
     }
 }
 
-/// Completes a baseline that an earlier release has left, by reading its last archive. Otherwise, a named path or a
-/// database that was lost since then would go unnoticed.
+/// Completes a baseline that an earlier release has left, by reading the archives of the `earlier` backups. Otherwise,
+/// the loss of a named path or a database that it has not recorded would go unnoticed.
 pub(super) fn add_missing_items(
     baseline: &mut Baseline,
-    previous: &Receipt,
+    earlier: &[&Receipt],
     census: &Census,
     named_paths: &[Vec<u8>],
     options: &BackupOptions,
     context: &BackupContext,
 ) {
+    let Some(previous) = earlier.last().filter(|previous| baseline.latest().archive == previous.archive) else {
+        return;
+    };
     let lacks_named_paths = previous.scope.is_none() && baseline.lacks_named_items_of(census);
-    if baseline.latest().archive == previous.archive
-        && (lacks_named_paths || baseline.may_lack_databases_of(census))
-        && let Some(earlier) = read_again(previous, named_paths, options, context)
-        && let Some(earlier_census) = &earlier.facts.census
-    {
-        baseline.add_missing_items(earlier_census);
+    let lacks_databases = baseline.may_lack_databases_of(census);
+
+    let job_of = |receipt: &Receipt| receipt.job.as_ref().map(|job| job.id.clone());
+    let mut complete = Baseline::default();
+    for receipt in earlier {
+        let is_previous = receipt.archive == previous.archive;
+        let is_compared = lacks_databases && !receipt.may_be_incremental() && job_of(receipt) == job_of(previous);
+        let is_needed = is_compared || (is_previous && (lacks_named_paths || lacks_databases));
+        let verified = is_needed.then(|| read_again(receipt, named_paths, options, context)).flatten();
+        let Some(census) = verified.and_then(|verified| verified.facts.census) else { continue };
+        if is_compared {
+            let backup =
+                Sighting { archive: receipt.archive.clone(), sequence: receipt.sequence, time: receipt.created };
+            complete.add(&census, backup, &ItemChoices::default());
+        }
+        if is_previous {
+            baseline.add_missing_items(&census);
+        }
     }
+    baseline.add_missed_losses(complete);
 }
 
 /// Verifies an earlier archive with the passphrase of this backup.

@@ -252,7 +252,17 @@ impl<'a> WitnessConditions<'a> {
             loss.since.is_some_and(|since| newer.narrowed_at() == Some(since))
                 && acceptance.is_some_and(|acceptance| acceptance.covers_omission(loss))
         };
-        let mut losses = self.with_losses(newer).protected_losses().filter(|loss| !is_accepted_omission(loss));
+        // An earlier release may not have noticed that its backup lacks a database.
+        let later = self
+            .compared
+            .last()
+            .filter(|last| last.is_of_job(newer))
+            .into_iter()
+            .flat_map(|last| last.protected_losses());
+        let found_later =
+            later.filter(|loss| loss.is_severe && loss.last.archive == old.archive && loss.began() <= newer.created);
+        let mut losses =
+            self.with_losses(newer).protected_losses().chain(found_later).filter(|loss| !is_accepted_omission(loss));
         let may_have_item = |loss: &Loss| {
             // Another job, or an increment without a census, may have backed up the item after it was last seen.
             let is_of_other_job = old.job.is_some() && !newer.is_of_job(old);

@@ -12,12 +12,13 @@
 use serde::Deserialize;
 use tracing::debug;
 use veritar_core::{Secret, escaped_short};
+use veritar_io::http::{Client, Method, Request, RequestError, RequestFailure};
 use veritar_io::process::Redactor;
 use zeroize::Zeroizing;
 
 use super::next_step::next_step;
 use crate::error::BackupError;
-use crate::http::{Client, RequestFailure, Response};
+use crate::http::{self, Origin};
 
 const MAX_ID_BYTES: usize = 64;
 
@@ -40,8 +41,16 @@ const NO_BACKUP_API: &str = "this server is not UCP, or its version has no backu
 /// A client for the API, authenticated with an administrator's token.
 pub(super) struct Api {
     pub(super) client: Client,
+    pub(super) origin: Origin,
     pub(super) token: Secret,
     pub(super) redactor: Redactor,
+}
+
+struct Response {
+    status: u16,
+    /// The target of a redirect.
+    location: Option<Vec<u8>>,
+    body: Vec<u8>,
 }
 
 /// A backup, as UCP describes it.
@@ -103,7 +112,7 @@ impl From<ApiError> for BackupError {
 impl Api {
     /// Describes a request for messages, as in `GET https://…`.
     pub(super) fn describe(&self, method: &str, path: &str) -> String {
-        format!("`{method} {}{path}`", self.client.origin)
+        format!("`{method} {}{path}`", self.origin)
     }
 
     pub(super) fn list_backups(&self) -> Result<Vec<BackupInfo>, ApiError> {
@@ -127,7 +136,7 @@ impl Api {
 
     /// Starts a backup and returns its ID.
     pub(super) fn start_backup(&self, request: &BackupRequest<'_>) -> Result<String, ApiError> {
-        let response = self.send("POST", START_PATH, Some(&request.to_json()))?;
+        let response = self.send(&Method::POST, START_PATH, &request.to_json())?;
         if !matches!(response.status, 200..=202) {
             return Err(self.status_error("POST", START_PATH, &response, NO_BACKUP_API));
         }
@@ -152,7 +161,7 @@ impl Api {
 
     /// Sends a GET request and returns the body. `not_found` is the advice to give for status 404.
     fn get(&self, path: &str, not_found: &str) -> Result<Vec<u8>, ApiError> {
-        let response = self.send("GET", path, None)?;
+        let response = self.send(&Method::GET, path, &[])?;
         if response.status == 200 {
             Ok(response.body)
         } else {
@@ -173,41 +182,33 @@ impl Api {
         })
     }
 
-    fn send(&self, method: &str, path: &str, body: Option<&Zeroizing<Vec<u8>>>) -> Result<Response, ApiError> {
-        debug!("calling {}", self.describe(method, path));
-        self.client.send(&self.request(method, path, body)).map_err(|error| ApiError {
+    fn send(&self, method: &Method, path: &str, body: &[u8]) -> Result<Response, ApiError> {
+        let description = self.describe(method.as_str(), path);
+        debug!("calling {description}");
+        self.exchange(method, path, body).map_err(|error| ApiError {
             kind: match error.cause {
                 RequestFailure::Stopped => ErrorKind::Stopped,
                 _ if error.cause.is_temporary() => ErrorKind::Temporary,
                 _ => ErrorKind::Permanent,
             },
-            message: format!("{} failed: {}; {}", self.describe(method, path), error.cause, next_step(&error.cause)),
+            message: format!("{description} failed: {}; {}", error.cause, next_step(&error.cause)),
             may_have_succeeded: error.was_sent,
         })
     }
 
-    /// Serializes a request. The result contains the token, so it is zeroed on drop.
-    fn request(&self, method: &str, path: &str, body: Option<&Zeroizing<Vec<u8>>>) -> Zeroizing<Vec<u8>> {
-        let length = body.map_or(0, |body| body.len());
-        // The buffer is allocated once, because a growing buffer would leave copies of the secrets in memory.
-        let mut request =
-            Zeroizing::new(Vec::with_capacity(FIXED_REQUEST_BYTES + path.len() + self.token.reveal().len() + length));
-        let authority = self.client.origin.authority();
-        let version = env!("CARGO_PKG_VERSION");
-        let head = format!(
-            "{method} {path} HTTP/1.1\r\nHost: {authority}\r\nUser-Agent: veritar/{version}\r\nAccept: application/json\r\n\
-             Connection: close\r\n"
-        );
-        request.extend_from_slice(head.as_bytes());
-        if body.is_some() {
-            let headers = format!("Content-Type: application/json\r\nContent-Length: {length}\r\n");
-            request.extend_from_slice(headers.as_bytes());
-        }
-        request.extend_from_slice(b"Authorization: Bearer ");
-        request.extend_from_slice(self.token.reveal());
-        request.extend_from_slice(b"\r\n\r\n");
-        request.extend_from_slice(body.map_or(&[][..], |body| body.as_slice()));
-        request
+    fn exchange(&self, method: &Method, path: &str, body: &[u8]) -> Result<Response, RequestError> {
+        const JSON: &[u8] = b"application/json";
+        let authorization = Zeroizing::new([b"Bearer ", self.token.reveal()].concat());
+        let mut headers = vec![("accept", JSON), ("authorization", &authorization)];
+        headers.extend((!body.is_empty()).then_some(("content-type", JSON)));
+        let request =
+            Request { method: method.clone(), url: format!("{}{path}", self.origin), headers: &headers, body };
+        let response = http::send(&self.client, &self.origin, &request)?;
+        Ok(Response {
+            status: response.status(),
+            location: response.location().map(<[u8]>::to_vec),
+            body: response.body().map_err(|cause| RequestError { cause, was_sent: true })?,
+        })
     }
 
     /// Builds the error for an unexpected status. `not_found` is the advice to give for status 404.
@@ -257,7 +258,7 @@ impl Api {
 impl BackupRequest<'_> {
     fn to_json(&self) -> Zeroizing<Vec<u8>> {
         let passphrase = self.passphrase.unwrap_or_default();
-        // The buffer is allocated once, as in `Api::request`. In JSON, an escaped byte takes up to six bytes.
+        // A growing buffer would leave copies of the secret. In JSON, an escaped byte takes up to six bytes.
         let capacity = FIXED_REQUEST_BYTES + 6 * (passphrase.len() + self.host_path.map_or(0, str::len));
         let mut json = Zeroizing::new(Vec::with_capacity(capacity));
         json.push(b'{');

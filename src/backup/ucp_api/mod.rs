@@ -27,11 +27,11 @@ use std::time::Duration;
 
 use rustls::pki_types::ServerName;
 use veritar_core::{Secret, escaped_path, escaped_short};
+use veritar_io::http::{Client, Route, STOP_CHECK_INTERVAL, Timeouts};
 use veritar_io::process::{REDACTED, Redactor};
 
 use crate::context::BackupContext;
 use crate::error::BackupError;
-use crate::http::{Client, STOP_CHECK_INTERVAL, Timeouts};
 use crate::product::{Inspection, PlannedStep, Product, ProductFormat, ProductReport};
 use crate::product_file;
 use api::{Api, BackupInfo, ErrorKind, LIST_PATH, START_PATH, backup_path};
@@ -161,19 +161,19 @@ impl UcpApi {
             product_file::check_directory(directory)?;
         }
 
-        let Ok(server_name) = ServerName::try_from(origin.host.clone()) else {
+        if ServerName::try_from(origin.host.as_str()).is_err() {
             let host = escaped_short(origin.host.as_bytes());
             return Err(BackupError::Usage(format!("invalid host `{host}`; give the name or address of UCP")));
-        };
+        }
         let redactor = Redactor::new([&token].into_iter().chain(&options.passphrase));
         let UcpApiTiming { connect, idle, request, .. } = options.timing;
         let client = Client {
-            origin,
-            tls: Some((server_name, options.trusted_cas.client_config()?)),
+            route: Route::Direct,
+            trust: options.trusted_cas.load()?,
             timeouts: Timeouts { connect, idle, request },
             stop: Arc::clone(&context.stop),
         };
-        Ok(Api { client, token, redactor })
+        Ok(Api { client, origin, token, redactor })
     }
 
     fn version(&self, api: &Api, warnings: &mut Vec<String>) -> Result<String, BackupError> {
@@ -215,7 +215,7 @@ impl Product for UcpApi {
 
         let mut warnings = Vec::new();
         let version = self.version(&api, &mut warnings)?;
-        let host = url::file_name_part(&api.client.origin);
+        let host = url::file_name_part(&api.origin);
         let file_name = format!("ucp-{version}-{host}-{}.tar", context.now.strftime("%s"));
         let is_listed = backups.iter().any(|backup| backup.file_name == file_name);
         if is_listed || self.options.local_path(&file_name).is_some_and(|path| product_file::exists(&path)) {
@@ -242,7 +242,7 @@ impl Product for UcpApi {
         let inspection = Inspection {
             name: format!("ucp-{version}-{host}-{}", context.now.strftime("%s%z")),
             family: format!("ucp-{host}"),
-            facts: vec![("url", api.client.origin.to_string()), ("version", version), ("file", file_name.clone())],
+            facts: vec![("url", api.origin.to_string()), ("version", version), ("file", file_name.clone())],
             warnings,
             format: if self.options.passphrase.is_some() { ProductFormat::OpenPgp } else { ProductFormat::Tar },
             ..Inspection::default()

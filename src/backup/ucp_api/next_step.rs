@@ -5,8 +5,7 @@
 use std::io;
 
 use rustls::CertificateError as Certificate;
-
-use crate::http::{RequestFailure, is_ca_certificate};
+use veritar_io::http::{RequestFailure, is_ca_certificate};
 
 /// Returns what the user should do after this failure.
 pub(super) fn next_step(failure: &RequestFailure) -> &'static str {
@@ -45,7 +44,7 @@ fn after_tls_error(error: &rustls::Error) -> &'static str {
                 "renew it, and check the clock of this machine"
             }
             Certificate::NotValidYet | Certificate::NotValidYetContext { .. } => "check the clocks of both machines",
-            _ if is_ca_certificate(error) => "give it a certificate issued by a CA, and set --ca to that CA",
+            _ if is_ca_certificate(error) => "get a copy of it over a trusted channel, and set --ca",
             _ => "replace it",
         },
         rustls::Error::InvalidMessage(_) => "check that this is the port of the UCP controller",

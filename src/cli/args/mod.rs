@@ -184,7 +184,8 @@ pub(crate) struct ItemArgs {
     /// Accept that an item of earlier backups is gone (repeatable)
     ///
     /// Give the value that the finding shows, `ITEM@TIME@SERIES`. It covers that one loss of the item and of everything
-    /// below it. `ITEM` alone covers every loss of it in every series.
+    /// below it. `ITEM` alone covers every loss of it in every series. An audit also prints such values for other
+    /// alarms, such as a smaller backup. Values from the configuration apply too.
     ///
     /// On the command line of `veritar backup`, the option applies to the series of that run, and lets retention delete
     /// the last copy. The receipt records the decision, so one run is enough. A value from the configuration, the

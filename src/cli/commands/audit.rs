@@ -202,7 +202,7 @@ fn print_config(audit: &Audit, found: &FoundArchives) -> Result<Exit, CliError> 
     if let Some((path, error)) = found.errors.first() {
         return Err(audit_run::unreadable(path, error));
     }
-    if audit.series.drafts.is_empty() && audit.sets.is_empty() {
+    if !audit.series.has_series() && audit.sets.is_empty() {
         output::print_error("there is no series to describe; give the directory with the backups");
         return Ok(Exit::Inconclusive);
     }
@@ -210,6 +210,9 @@ fn print_config(audit: &Audit, found: &FoundArchives) -> Result<Exit, CliError> 
     let mut text =
         "# Check each schedule. To name files that a backup must have, add require = [\"PATH\"].\n".to_owned();
     text += "# Append this to /etc/veritar/veritar.toml, or save it elsewhere and give --config FILE.\n";
+    if audit.series.drafts.is_empty() && audit.series.has_series() {
+        text = "# Every series already has a table.\n".to_owned();
+    }
     if !audit.sets.is_empty() {
         text += "# The backups of clusters need no tables. Use --parts to state what a cluster consists of.\n";
     }

@@ -173,7 +173,11 @@ impl AuditRun {
 
         let entry = self.results.as_ref().and_then(|results| results.catalog()?.entry(archive));
         let list = entry.as_ref().map(CatalogEntry::target).or_else(|| self.held_lists.target(archive));
-        let verified = self.batch.verify_one(archive, list, threads, progress);
+        let mut survey = self.batch.survey.clone();
+        if let Some(results) = &self.results {
+            survey.verified_sets = Some(results.verified_sets(archive));
+        }
+        let verified = self.batch.verify_surveyed(archive, survey, list, threads, progress);
         let time = verified.time;
         let (mut record, report) = record_attempt(archive, verified.deciding(), time);
         if let Some(results) = &self.results {
@@ -182,8 +186,10 @@ impl AuditRun {
         if let (Some(entry), ArchiveReport::Outcome(verification)) = (&entry, &report) {
             let is_intact = record.verdict == Overall::Pass || record.lacks_only_rules();
             match &self.overview {
-                // `show` does not apply the severities of tables.
-                Some(settings) if is_intact && !self.batch.stated.has_severities_for(archive) => {
+                // `show` reads all chains of duplicity, and does not apply the severities of tables.
+                Some(settings)
+                    if is_intact && record.duplicity().is_none() && !self.batch.stated.has_severities_for(archive) =>
+                {
                     entry.store_overview(settings, verification)
                 }
                 _ if record.last_intact.is_some() => entry.forget(),

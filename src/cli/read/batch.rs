@@ -95,11 +95,21 @@ impl Batch {
         threads: usize,
         progress: &Arc<Progress>,
     ) -> Verified {
+        self.verify_surveyed(path, self.survey.clone(), list, threads, progress)
+    }
+
+    pub(crate) fn verify_surveyed(
+        &self,
+        path: &ArchivePath,
+        mut survey: SurveyRequest,
+        list: Option<Arc<dyn ListTarget>>,
+        threads: usize,
+        progress: &Arc<Progress>,
+    ) -> Verified {
         let started = Instant::now();
         let mut options = self.options.clone();
         options.read.progress = Arc::clone(progress);
         options.read.threads = threads;
-        let mut survey = self.survey.clone();
         self.stated.apply(path, &mut options, &mut survey);
         let outcomes = self.read(path, list, survey, &options);
         Verified { outcomes, time: started.elapsed() }

@@ -52,6 +52,20 @@ impl<S: Subscriber> Layer<S> for StandardError {
         } else {
             message.push_str("a request has failed or broken off, and will be retried after a pause");
         }
-        output::print_message(&format!("{:.3} debug: {}", Timestamp::now(), escaped_message(&message)));
+        output::print_message(&format!(
+            "{:.3} debug: {}",
+            Timestamp::now(),
+            escaped_message(&without_web_path(&message))
+        ));
     }
+}
+
+/// Shortens the URL with which a message about an archive begins. Its path can be the token of a share link.
+fn without_web_path(message: &str) -> String {
+    let shortened = || {
+        let (scheme, rest) = message.split_once("://").filter(|(scheme, _)| ["http", "https"].contains(scheme))?;
+        let (address, text) = rest.split_once(": ")?;
+        Some(format!("{scheme}://{}/…: {text}", address.split_once('/')?.0))
+    };
+    shortened().unwrap_or_else(|| message.to_owned())
 }

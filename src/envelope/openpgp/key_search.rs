@@ -265,7 +265,7 @@ fn no_key_reason(packets: &SessionKeyPackets, passphrases: usize, key_stats: &Se
     } else if key_stats.has_recipient {
         "secret key of a recipient does not decrypt the session key".to_owned()
     } else {
-        format!("none of the {keys} given secret keys belongs to a recipient")
+        format!("none of the {keys} given secret keys belongs to a recipient (GnuPG's keys of version 5 are not read)")
     };
     if *unreadable_files > 0 && *keys > 0 {
         message += &format!("; {unreadable_files} of {files} key files contain no secret key");

@@ -4,6 +4,7 @@ use std::fmt;
 
 use jiff::Timestamp;
 use jiff::tz::Offset;
+use veritar_core::shell_quoted;
 
 /// The form of the time in an acceptance. It needs no quotes in a shell.
 const TIME_FORMAT: &str = "%Y-%m-%dT%H%M%SZ";
@@ -32,6 +33,12 @@ impl ItemChoices {
         }
     }
 
+    /// Returns the times at which the user has accepted exactly `item`, in seconds since 1970.
+    pub fn times_of<'c>(&'c self, item: &'c str) -> impl Iterator<Item = i64> + 'c {
+        let named = self.accepted.iter().filter(move |accepted| accepted.item == item);
+        named.filter_map(|accepted| Some(accepted.occasion.as_ref()?.since.as_second()))
+    }
+
     /// Returns the decisions without the acceptances that name only an item. Returns `None` if there are none of those.
     pub fn only_exact(&self) -> Option<Self> {
         let mut exact = self.clone();
@@ -40,7 +47,8 @@ impl ItemChoices {
     }
 }
 
-/// A value of `--accept-loss`: `ITEM@TIME@SERIES`, or only `ITEM` for every loss of that item.
+/// A value of `--accept-loss`: `ITEM@TIME@SERIES`, only `ITEM` for every loss of that item, or `@TIME@SERIES` for all
+/// that one backup was the first to lack.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct AcceptedLoss {
     /// The path of the item.
@@ -56,7 +64,8 @@ struct Occasion {
 }
 
 impl AcceptedLoss {
-    pub(super) fn exact(item: &str, since: Timestamp, series: &str) -> Self {
+    /// Returns the acceptance of one event.
+    pub fn exact(item: &str, since: Timestamp, series: &str) -> Self {
         Self { item: item.to_owned(), occasion: Some(Occasion { since, series: series.to_owned() }) }
     }
 
@@ -68,6 +77,16 @@ impl AcceptedLoss {
             Some(Self::exact(text.get(..position)?, Offset::UTC.to_timestamp(time).ok()?, series))
         };
         text.match_indices('@').find_map(split_at).unwrap_or_else(|| Self { item: text.to_owned(), occasion: None })
+    }
+
+    /// Returns the option as the user types it.
+    pub fn option(&self) -> String {
+        let separator = if self.item.starts_with('-') { "=" } else { " " };
+        format!("--accept-loss{separator}{}", shell_quoted(&self.to_string()))
+    }
+
+    pub(super) fn is_for_all_items(&self) -> bool {
+        self.item.is_empty() && self.is_exact()
     }
 
     /// Whether it names one loss in one series.
@@ -87,7 +106,8 @@ impl AcceptedLoss {
     pub(super) fn covers_period(&self, last_seen: Timestamp, since: Timestamp) -> bool {
         self.occasion.as_ref().is_none_or(|occasion| {
             let accepted = occasion.since.as_second();
-            last_seen.as_second() < accepted || since.as_second() == accepted
+            let is_earlier_event = self.is_for_all_items() && since.as_second() < accepted;
+            (last_seen.as_second() < accepted && !is_earlier_event) || since.as_second() == accepted
         })
     }
 }

@@ -136,6 +136,16 @@ impl Baseline {
         }
     }
 
+    /// Adds the lost databases that only a `complete` comparison of the same backups has found.
+    pub fn add_missed_losses(&mut self, complete: Self) {
+        for (name, tracked) in complete.items {
+            let name = self.stored_name(&name).into_owned();
+            if tracked.is_lost() && tracked.is_severe() && !self.accepted_databases.contains_key(&name) {
+                self.items.entry(name).or_insert(tracked);
+            }
+        }
+    }
+
     /// Whether no backup was compared yet.
     pub fn is_empty(&self) -> bool {
         self.backups == 0
@@ -212,7 +222,11 @@ impl Baseline {
 
     /// Whether an acceptance covers one of the losses of this baseline.
     pub fn covers(&self, accepted: &AcceptedLoss, loss: &Loss) -> bool {
-        self.is_named_by(&loss.name, &accepted.item) && accepted.covers_period(loss.last.time, loss.began())
+        self.applies_to(accepted, &loss.name) && accepted.covers_period(loss.last.time, loss.began())
+    }
+
+    fn applies_to(&self, accepted: &AcceptedLoss, name: &str) -> bool {
+        accepted.is_for_all_items() || self.is_named_by(name, &accepted.item)
     }
 
     /// Forgets the items that have been absent since the backup at `since`, if `is_intended` says so.
@@ -247,9 +261,8 @@ impl Baseline {
     fn is_accepted(&self, name: &str, tracked: &Tracked, previous: &Sighting, choices: &ItemChoices) -> bool {
         let last_seen = tracked.last.as_ref().unwrap_or(previous).time;
         let since = tracked.absence.as_ref().map_or(self.latest.time, |absence| absence.since);
-        let covers = |accepted: &AcceptedLoss| {
-            self.is_named_by(name, &accepted.item) && accepted.covers_period(last_seen, since)
-        };
+        let covers =
+            |accepted: &AcceptedLoss| self.applies_to(accepted, name) && accepted.covers_period(last_seen, since);
         choices.accepted.iter().any(covers)
     }
 

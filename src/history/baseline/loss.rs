@@ -139,8 +139,7 @@ impl Loss {
     /// Returns the option that accepts only this loss in `series`.
     pub fn option(&self, series: &str) -> String {
         let name = if self.name.is_empty() { "." } else { &self.name };
-        let value = AcceptedLoss::exact(name, self.began(), series).to_string();
-        format!("--accept-loss{}{}", if name.starts_with('-') { "=" } else { " " }, shell_quoted(&value))
+        AcceptedLoss::exact(name, self.began(), series).option()
     }
 
     /// Returns a warning that `archive` lacks the item.
@@ -195,8 +194,10 @@ impl ItemChoices {
 
     /// Like [`Self::accepts`], for an item whose name may be unknown.
     pub fn accepts_at(&self, path: &HashedPath, loss: &Loss) -> bool {
-        self.accepted.iter().filter(|accepted| !accepted.item.is_empty()).any(|accepted| {
-            let is_named = accepted.item == path.as_str() || path.is_within(&HashedPath::of(accepted.item.as_bytes()));
+        self.accepted.iter().filter(|accepted| !accepted.item.is_empty() || accepted.is_exact()).any(|accepted| {
+            let is_named = accepted.is_for_all_items()
+                || accepted.item == path.as_str()
+                || path.is_within(&HashedPath::of(accepted.item.as_bytes()));
             is_named && accepted.covers_period(loss.last.time, loss.began())
         })
     }

@@ -165,4 +165,41 @@ pub struct DuplicityChain {
     pub last_with_files: Option<i64>,
     /// The times of the recent backups in the directory in seconds since 1970, oldest first.
     pub runs: Vec<i64>,
+    /// Whether the backend `par2+` has added recovery files.
+    #[serde(rename = "parity", skip_serializing_if = "std::ops::Not::not")]
+    pub has_parity: bool,
+    /// The older chains that do not pass. Only an audit checks them separately.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub older_faults: Vec<OlderChainFault>,
+    /// The sets that the next audit need not read, if this chain has passed.
+    #[serde(skip)]
+    pub verified_sets: VerifiedSets,
+}
+
+/// The reason why an older chain of duplicity does not pass.
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[serde(default)]
+pub struct OlderChainFault {
+    /// The time of its first backup in seconds since 1970.
+    pub time: i64,
+    /// Its first error.
+    pub reason: String,
+    /// Whether it is damaged. Otherwise it could not be checked.
+    #[serde(rename = "damaged")]
+    pub is_damaged: bool,
+    /// Whether it was intact in the previous audit.
+    #[serde(rename = "decayed")]
+    pub has_decayed: bool,
+}
+
+/// The intact backup sets of duplicity, by their times in seconds since 1970.
+pub type VerifiedSets = BTreeMap<i64, VerifiedSet>;
+
+/// A backup set of duplicity as it was when it was last read.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub struct VerifiedSet {
+    /// A digest of the names, sizes and times of its files.
+    pub version: String,
+    /// When it was read, in seconds since 1970.
+    pub time: i64,
 }

@@ -53,7 +53,11 @@ impl AgeLimit {
 
     /// Whether a backup that was `made` at this time is too old `now`. `zone` is the local one.
     pub fn is_exceeded(&self, made: Timestamp, now: Timestamp, zone: &TimeZone) -> bool {
-        self.days.map_or(now.duration_since(made), |days| days.time_between(made, now, zone)) > self.max_age
+        self.counted_time(made, now, zone) > self.max_age
+    }
+
+    pub(super) fn counted_time(&self, start: Timestamp, end: Timestamp, zone: &TimeZone) -> SignedDuration {
+        self.days.map_or(end.duration_since(start), |days| days.time_between(start, end, zone))
     }
 
     /// Returns the words that follow the limit in a message.

@@ -37,7 +37,10 @@ pub fn propose_patterns(files: &[BackupFile<'_>], now: Timestamp) -> Vec<Vec<Fil
         let mut texts: Vec<(String, &str)> = Vec::new();
         for file in &candidates {
             let path = intended_path(files[file.index].path);
-            texts.push((pattern_of(path, &variable_parts(path, file, &changing, precision), precision), path));
+            texts.push((
+                pattern_of(path, file.date_start, &variable_parts(path, file, &changing, precision), precision),
+                path,
+            ));
         }
         texts.sort_by_key(|(text, _)| text.len());
         proposals.extend(covering(&texts));
@@ -76,6 +79,7 @@ fn variable_parts(
             Role::Version => {
                 precision == Precision::Loose || !field.text.contains('.') || field.text.split('.').count() == 3
             }
+            Role::Value if file.may_divide_day(field) => precision == Precision::Loose,
             Role::Value => precision == Precision::Loose && is_of_calendar(field, file) && !numbers_a_word(field, path),
         };
         if is_variable {
@@ -110,12 +114,18 @@ fn numbers_a_word(field: &Field<'_>, path: &str) -> bool {
     field.text.len() < "2027".len() && field.preceded_by != '/' && !follows_field
 }
 
-fn pattern_of(path: &str, variable: &[Range<usize>], precision: Precision) -> String {
+fn pattern_of(path: &str, date_start: Option<usize>, variable: &[Range<usize>], precision: Precision) -> String {
     let mut pattern = String::new();
     let mut end = 0;
     for part in variable {
         pattern += &literal_pattern(path.get(end..part.start).unwrap_or_default());
-        pattern += &wildcard(path.get(part.clone()).unwrap_or_default(), precision);
+        let text = path.get(part.clone()).unwrap_or_default();
+        // `shop-*` would also match a future job `shop-staging-DATE`.
+        let follows_name = precision < Precision::Ends && end == 0 && pattern.ends_with(['-', '_', '.']);
+        if follows_name && date_start == Some(part.start) && text.starts_with(|first: char| first.is_ascii_digit()) {
+            pattern += "[0-9]";
+        }
+        pattern += &wildcard(text, precision);
         end = part.end;
     }
     pattern + &literal_pattern(path.get(end..).unwrap_or_default())

@@ -45,7 +45,7 @@ fn recurs(gap: i64, gaps: &[i64]) -> bool {
     gaps.iter().filter(|other| are_alike(gap, **other)).count() > 1
 }
 
-fn usual_gap(newest_first: &[i64]) -> Option<i64> {
+pub(super) fn usual_gap(newest_first: &[i64]) -> Option<i64> {
     let recent = newest_first.get(..RECENT_GAPS).unwrap_or(newest_first);
     match recent {
         [only] if (only - 7 * DAY).abs() < HOUR => Some(*only),

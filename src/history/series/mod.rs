@@ -15,6 +15,7 @@ mod input;
 mod naming;
 mod ordering;
 mod pattern;
+mod pauses;
 mod random_words;
 mod reading;
 mod released_names;

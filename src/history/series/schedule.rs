@@ -205,7 +205,7 @@ fn gaps(backups: &[SeriesPosition<'_>]) -> Vec<Gap> {
     gaps
 }
 
-fn runs_between(earlier: &SeriesPosition<'_>, later: &SeriesPosition<'_>) -> Option<i64> {
+pub(super) fn runs_between(earlier: &SeriesPosition<'_>, later: &SeriesPosition<'_>) -> Option<i64> {
     let ((scope, first), (later_scope, last)) = (earlier.numbered?, later.numbered?);
     let runs = i64::try_from(last.checked_sub(first)?).ok()?;
     (scope == later_scope && runs > 0).then_some(runs)

@@ -7,7 +7,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use super::dating::MAX_ZONE_OFFSET;
 use super::reading::{Stamp, date_at};
-use super::rhythm::{BETWEEN_RUNS, DAY, HOUR, Rhythm, TOGETHER, most};
+use super::rhythm::{BETWEEN_RUNS, DAY, HOUR, MINUTE, Rhythm, TOGETHER, are_alike, most};
 use crate::fields::{Field, FieldKind, Level};
 
 /// The times of numbered files show a counter only if there are at least this many files.
@@ -77,6 +77,17 @@ impl<'a> Candidate<'a> {
     pub(super) fn has_level_after_date(&self) -> bool {
         let mut levels = self.slots.iter().filter(|(slot, _)| slot.role == Role::Level);
         self.has_dated_name && levels.any(|(_, field)| Some(field.start) > self.date_start)
+    }
+
+    /// Whether `field` is a short number right after a date without a time, which may be an hour or a counter.
+    pub(super) fn may_divide_day(&self, field: &Field<'_>) -> bool {
+        let follows_date =
+            |start: usize| ["20270131-", "2027-01-31-"].iter().any(|date| start + date.len() == field.start);
+        field.kind == FieldKind::Number
+            && field.text.len() <= 2
+            && matches!(field.preceded_by, '-' | '_' | '.' | 'T' | ' ')
+            && self.stamp.as_ref().is_some_and(|stamp| stamp.seconds == DAY)
+            && self.date_start.is_some_and(follows_date)
     }
 
     pub(super) fn tier(&self) -> Option<&'a str> {
@@ -226,7 +237,7 @@ impl<'c> Column<'c> {
             Role::Cycle => self.is_dated() && (self.has_foreign_cycle() || self.has_foreign_month()),
             Role::Version if self.is_dated() => self.overlaps() && (self.recurs() || self.rhythm.span() < BETWEEN_RUNS),
             Role::Version if self.recurs() => self.overlaps(),
-            _ if self.follows_calendar() || self.is_bare_counter() => false,
+            _ if self.follows_calendar() || self.is_bare_counter() || self.divides_days() => false,
             _ if self.recurs() => !self.is_handed_over() && !self.is_time_of_day(),
             _ => !self.tells_runs_apart(),
         }
@@ -297,19 +308,53 @@ impl<'c> Column<'c> {
             && (self.by_value.len() > 2 || self.fields().all(|field| field.kind == FieldKind::Id))
     }
 
+    /// Whether the values are the hours or the counters of one job's runs. Two that are in regular use at the same time
+    /// are two machines.
+    fn divides_days(&self) -> bool {
+        let follows_date = |file: &Candidate<'_>| file.field(self.slot).is_none_or(|field| file.may_divide_day(field));
+        if !self.files.iter().all(follows_date) {
+            return false;
+        }
+        let is_in_regular_use = |times: &&Rhythm| {
+            let gaps: Vec<i64> = times.gaps().collect();
+            gaps.array_windows().any(|[one, next]| *one >= BETWEEN_RUNS && are_alike(*one, *next))
+        };
+        let regular = self.by_value.values().filter(is_in_regular_use).count();
+        let has_one_job = regular == 1 || (regular > 1 && !self.overlaps());
+        (has_one_job && self.follows_clock(HOUR - MINUTE)) || (regular == 1 && self.restarts_every_day())
+    }
+
+    /// Whether each day counts up from the same value, and few days have a second run.
+    fn restarts_every_day(&self) -> bool {
+        let number = |file: &Candidate<'_>| file.value(self.slot).and_then(|text| text.parse::<u8>().ok());
+        let day = |file: &Candidate<'_>| file.stamp.as_ref().map(|stamp| stamp.start);
+        let days: Vec<&[Candidate<'_>]> = self.files.chunk_by(|one, next| day(one) == day(next)).collect();
+        let first = self.files.iter().map(number).min().flatten();
+        let is_next_run =
+            |[one, next]: &[Candidate<'_>; 2]| number(one) < number(next) && next.moment - one.moment >= TOGETHER;
+        first <= Some(1)
+            && days.iter().all(|runs| number(&runs[0]) == first && runs.array_windows().all(is_next_run))
+            && days.iter().filter(|runs| runs.len() > 1).count() * 3 <= days.len()
+    }
+
     /// Whether the values are the hours of a job that runs around the clock.
     fn is_time_of_day(&self) -> bool {
+        self.rhythm.is_around_the_clock() && self.follows_clock(HOUR)
+    }
+
+    /// Whether each value is the hour of its file in one time zone, give or take `tolerance` seconds.
+    fn follows_clock(&self, tolerance: i64) -> bool {
         let delay = |file: &Candidate<'_>| {
             let field =
                 file.field(self.slot).filter(|field| !field.is_attached() && [2, 4, 6].contains(&field.text.len()))?;
             Some(file.moment - field.text.get(..2)?.parse::<i64>().ok()? * HOUR)
         };
         let is_steady = |[one, next]: &[Candidate<'_>; 2]| {
-            delay(one).zip(delay(next)).is_some_and(|(one, next)| (next - one + HOUR).rem_euclid(DAY) <= 2 * HOUR)
+            delay(one)
+                .zip(delay(next))
+                .is_some_and(|(one, next)| (next - one + tolerance).rem_euclid(DAY) <= 2 * tolerance)
         };
-        self.shared_runs(TOGETHER) == 0
-            && self.rhythm.is_around_the_clock()
-            && self.files.array_windows().all(is_steady)
+        self.shared_runs(TOGETHER) == 0 && self.files.array_windows().all(is_steady)
     }
 
     /// Whether each value is the day, week, month or year of its file, in some time zone.

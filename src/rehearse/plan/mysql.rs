@@ -12,12 +12,15 @@ use veritar_probe::ClientOutline;
 
 use super::{Edit, Script, backquoted, filled};
 
-/// Finds a database with any content that fulfils a condition.
+/// Finds a database with any content that fulfils a condition. MariaDB keeps routines and events in `mysql`, so a
+/// restore of the accounts brings back those of databases that do not exist yet.
 const GUARD: &str = "SET @used = (SELECT MIN(name) FROM (
     SELECT CONVERT(table_schema USING utf8mb4) AS name FROM information_schema.tables
     UNION SELECT CONVERT(routine_schema USING utf8mb4) FROM information_schema.routines
     UNION SELECT CONVERT(event_schema USING utf8mb4) FROM information_schema.events) AS used
-    WHERE name NOT IN ('information_schema', 'mysql', 'performance_schema', 'sys') AND ({}));
+    WHERE name NOT IN ('information_schema', 'mysql', 'performance_schema', 'sys')
+    AND HEX(LOWER(name)) IN (SELECT HEX(LOWER(CONVERT(schema_name USING utf8mb4))) FROM information_schema.schemata)
+    AND ({}));
 SET @problem = CONCAT('the dump could overwrite the database ', @used, '; use a server without it');
 ";
 /// The invalid `sql_mode` prints the problem, up to its first comma. If the client was told to continue after errors,

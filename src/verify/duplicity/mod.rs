@@ -2,6 +2,7 @@
 //!
 //! The probe `duplicity` checks that the chain is complete and intact.
 
+mod chains;
 mod changes;
 
 use std::collections::{BTreeMap, BTreeSet, HashSet};
@@ -13,6 +14,7 @@ use veritar_core::{Entry, EntryKind, Finding, Location, SkippedCheck, normalized
 use veritar_history::DuplicityChain;
 use veritar_probe::{DuplicityFile, DuplicityRole, DuplicityTime};
 
+pub(crate) use chains::{Chains, OmittedFiles, OtherChains};
 pub(crate) use changes::{ChangeList, DELETED};
 use changes::{MAX_BYTES, RestoredFile};
 
@@ -29,6 +31,7 @@ pub(crate) struct DuplicitySets {
     manifests: BTreeMap<String, BTreeMap<i64, DuplicityFile>>,
     sets: usize,
     options: BTreeSet<String>,
+    has_parity: bool,
     /// The changes of the sets since the last full one.
     changes: BTreeMap<i64, ChangeList>,
     last_full: Option<i64>,
@@ -43,6 +46,16 @@ pub(crate) struct RestoredChain {
     pub(crate) finding: Option<Finding>,
 }
 
+impl RestoredChain {
+    pub(crate) fn add_others(&mut self, OtherChains { runs, faults, verified, .. }: OtherChains) {
+        let facts = &mut self.facts;
+        facts.runs.extend(runs);
+        facts.runs.sort_unstable();
+        facts.runs.drain(..facts.runs.len().saturating_sub(RECENT_RUNS));
+        (facts.older_faults, facts.verified_sets) = (faults, verified);
+    }
+}
+
 fn seconds(time: &DuplicityTime) -> Option<i64> {
     time.as_str().parse().ok().map(Timestamp::as_second)
 }
@@ -50,11 +63,17 @@ fn seconds(time: &DuplicityTime) -> Option<i64> {
 fn parse(path: &[u8]) -> Option<(DuplicityFile, i64)> {
     let file = DuplicityFile::parse(str::from_utf8(&normalized(path)).ok()?)?;
     let time = seconds(&file.time)?;
-    (!file.prefix.contains('/')).then_some((file, time))
+    (!file.prefix.contains('/') && !is_parity(path)).then_some((file, time))
+}
+
+/// Whether the backend `par2+` has written the file.
+fn is_parity(path: &[u8]) -> bool {
+    path.ends_with(b".par2") && str::from_utf8(path).ok().and_then(DuplicityFile::parse).is_some()
 }
 
 impl DuplicitySets {
     pub(crate) fn add_file(&mut self, path: &[u8]) {
+        self.has_parity |= is_parity(path);
         let Some((file, time)) = parse(path) else { return };
         if self.sets + self.options.len() >= MAX_SETS {
             return;
@@ -100,7 +119,12 @@ impl DuplicitySets {
         let (&made, newest) = newest_of_each.min_by_key(|(time, _)| **time)?;
         let own_sets = self.manifests.get(&newest.prefix)?;
         let runs = own_sets.keys().copied().skip(own_sets.len().saturating_sub(RECENT_RUNS)).collect();
-        let mut facts = DuplicityChain { runs, options: self.options.clone(), ..DuplicityChain::default() };
+        let mut facts = DuplicityChain {
+            runs,
+            options: self.options.clone(),
+            has_parity: self.has_parity,
+            ..DuplicityChain::default()
+        };
         if self.manifests.len() > 1 {
             facts.options = BTreeSet::from([format!("--file-prefix={}", newest.prefix)]);
             facts.has_several_jobs = true;

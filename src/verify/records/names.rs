@@ -50,7 +50,17 @@ pub(super) fn classify_name(name: &str) -> Option<(RecordKind, &str)> {
         }
         return Some((kind, stem));
     }
-    classify_unusual_name(name)
+    classify_unusual_name(name).or(is_dated_list(name).then_some((RecordKind::Checksums(ChecksumScope::Directory), "")))
+}
+
+/// Whether a name is that of a list with a date before or after it, such as `SHA256SUMS-2027-01-31`.
+fn is_dated_list(name: &str) -> bool {
+    let stem = name.strip_suffix(".txt").unwrap_or(name);
+    let is_date = |word: &&str| word.chars().all(|letter| matches!(letter, '0'..='9' | 'T' | 'Z' | ':'));
+    let mut words = stem.split(['-', '_', '.']).filter(|word| !is_date(word));
+    let (Some(word), None) = (words.next(), words.next()) else { return false };
+    stem.len() - word.len() >= "-270131".len()
+        && classify_unusual_name(&format!("{word}{}", &name[stem.len()..])).is_some()
 }
 
 /// Like [`classify_name`], but for checksum files with unusual names.
@@ -133,7 +143,9 @@ impl UnusualNames {
             let Some((RecordKind::Checksums(scope), archive)) = classify_name(name) else { continue };
             let prefix = format!("{archive}.");
             let mut same_prefix = names.range(prefix.clone()..).take_while(|other| other.starts_with(&prefix));
-            if archive.is_empty() {
+            if archive.is_empty() && is_dated_list(name) {
+                found.free_lists.push(name.clone());
+            } else if archive.is_empty() {
                 found.directory_lists.push(name.clone());
             } else if names.contains(archive) {
                 // The file is named after an existing archive. Usual names are skipped, because they are always tried.

@@ -38,6 +38,10 @@ pub struct SurveyRequest {
     pub backup: Option<BackupSurvey>,
     /// Whether the facts get the paths of the archive in any case.
     pub wants_paths: bool,
+    /// Present if only the newest chain decides about a directory of duplicity. It has the sets that have passed.
+    pub verified_sets: Option<veritar_history::VerifiedSets>,
+    /// The names and sizes of the volumes of duplicity that count as intact members, although they are not packed.
+    pub known_volumes: Vec<(Vec<u8>, u64)>,
 }
 
 /// The request of a backup for the archive that it writes. The facts then identify some of its files.

@@ -227,6 +227,9 @@ impl<'s> Verifier<'s> {
 
     /// Collects what only some commands ask for.
     pub(crate) fn set_survey(&mut self, request: SurveyRequest) {
+        for (path, bytes) in &request.known_volumes {
+            self.add_known_volume(path, *bytes);
+        }
         self.facts.set_survey(&request, self.single_file.is_some());
         self.content_check.limit_decryption(request.max_failed_decryptions);
         self.secret_members.is_skipped = request.skips_secrets;
@@ -418,6 +421,20 @@ impl<'s> Verifier<'s> {
         let (path, offset) = (clipped_path(entry.path).to_vec(), entry.offset);
         self.pending.push_back(ProbedMember { path, offset, needs_digest: false, results });
         self.pass_results_on();
+    }
+
+    /// Adds a volume of duplicity that has matched its manifest before, so that only its name is still needed.
+    fn add_known_volume(&mut self, path: &[u8], size: u64) {
+        let entry = Entry { size, stored_size: size, mode: 0o600, ..Entry::new(path, veritar_core::EntryKind::File) };
+        self.evaluator.entry(&entry);
+        self.facts.add_entry(&entry);
+        self.inventory.count(&entry);
+        self.has_data = true;
+        for request in self.evaluator.take_probe_requests() {
+            let mut result = ProbeResult::default();
+            result.evidence = request.spec().check_path(&entry, &self.limits).unwrap_or_default().evidence;
+            self.evaluator.add_probe_result(&request, path, 0, &Arc::new(result));
+        }
     }
 
     /// Passes probe results to the rules, up to the first member that still waits for its digest. This keeps their

@@ -44,6 +44,34 @@ fn duplicity_is_audited_by_the_files_that_it_restores() {
 }
 
 #[test]
+fn known_volumes_are_not_read_again_and_a_full_backup_ends_an_alarm() {
+    if !programs(&["duplicity"]) {
+        return;
+    }
+    let shell = Shell::new(&format!("mkdir site; seq 90000 > site/index; {}", back_up(50)));
+    let checked_files = |options: &str| {
+        let (exit, report) = json_of(&shell, &format!("veritar audit b {options}"));
+        assert_eq!(exit, 0, "{report:#}");
+        report["archives"][0]["content_checks"]["checked"].as_u64().unwrap()
+    };
+    checked_files("--results r");
+    shell.ok(&format!("seq 9 > site/news; {}", back_up(26)));
+    assert_eq!(checked_files("--results r") + 1, checked_files(""));
+
+    let audit = "veritar audit b --results r -q 2>&1";
+    for mishap in ["rm b/*full*vol1*", "cp -p b/*inc*vol1* b/*full*vol1*"] {
+        shell.ok(&format!("cp -a b saved; {mishap}"));
+        assert_eq!(shell.run(audit).0, 1, "{mishap}");
+        shell.ok(&format!("rm -r b; mv saved b; {audit}"));
+    }
+    shell.fails(&format!("truncate -s -9 b/*full*vol1*; {audit}"), 1, &[]);
+    shell.ok(&back_up(2).replace("duplicity", "duplicity full"));
+    assert_eq!(shell.ok(audit), "");
+    assert!(shell.ok("veritar audit b").contains("audit/older-damaged"));
+    assert_eq!(shell.run("veritar verify b").0, 1);
+}
+
+#[test]
 fn the_volumes_of_duplicati_are_one_declined_backup() {
     if !programs(&["zip"]) {
         return;

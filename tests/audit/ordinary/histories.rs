@@ -73,7 +73,7 @@ fn next_nights(seed: u64, first: &History) -> impl Iterator<Item = History> {
 
 /// Returns healthy jobs that show their schedule, and that an audit groups correctly.
 fn regular_jobs() -> impl Iterator<Item = (u64, History, Audit)> {
-    (0..by_tier(12, 300)).filter_map(|seed| {
+    (0..by_tier(12, 500)).filter_map(|seed| {
         let history = later_history(seed, 0, Some(Mishap::None));
         let audit = audit_of(&history, &[]);
         let is_grouped = audit.series.listed.len() == history.files.iter().filter(|file| file.is_newest).count();

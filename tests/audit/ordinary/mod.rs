@@ -1,6 +1,7 @@
 //! Audits of series that belong to no cluster, through the program.
 
 mod acceptances;
+mod advice;
 mod chains;
 mod cold_storage;
 mod duplicity;

@@ -220,7 +220,7 @@ fn the_printed_table_settles_a_guess() {
         shell.ok(&format!(
             "veritar config show --config c.toml > shown.toml; {AUDIT} --config shown.toml --print-config"
         )),
-        draft
+        "# Every series already has a table.\n"
     );
 }
 

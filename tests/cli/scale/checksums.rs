@@ -83,7 +83,9 @@ fn each_of_many_nightly_lists_is_compared() {
         // This archive is overwritten, so all but the last list are outdated for it.
         shell.write("b/latest.tar", &intact);
         let list = line(&intact, &name) + &line(&intact, "latest.tar");
-        shell.write(&format!("b/checksums-{}.sha256", day(night)), list.as_bytes());
+        let names = ["SHA256SUMS-DAY", "DAY-SHA256SUMS", "checksums-DAY.sha256", "sha256sums.DAY.txt"];
+        let name = names[night as usize * names.len() / nights as usize].replace("DAY", &day(night).to_string());
+        shell.write(&format!("b/{name}"), list.as_bytes());
     }
 
     let (exit, report) = report(&shell, "veritar verify --allow-unknown --fail-on warning b");

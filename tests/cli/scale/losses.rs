@@ -133,3 +133,39 @@ fn retention_keeps_the_last_copy_among_thousands() {
     let losses = findings(&report["series"][0], "loss/", "message");
     assert!(exit == 1 && matches!(losses[..], [only] if only.contains(&word(lost))), "{losses:?}");
 }
+
+#[test]
+fn the_steps_and_the_summary_count_every_lost_database() {
+    let site = Site { shape: Shape::Databases, count: 100, largest: 1 };
+    let shell = Shell::new("mkdir b");
+    shell.write("b/site-2020-01-01.tar.gz", &site.archive(&[]));
+    shell.write("b/site-2020-01-02.tar.gz", &site.archive(&Vec::from_iter(10..35)));
+    shell.fails("veritar audit b --at 2020-01-03 >&2", 1, &["24 further databases", "and 15 more (`lost_items`"]);
+}
+
+#[test]
+fn a_database_that_an_earlier_release_did_not_watch_keeps_its_last_copy() {
+    let site = Site { shape: Shape::Databases, count: 120, largest: 1 };
+    let shell = Shell::new("mkdir b");
+    let back_up = |lost: &[usize]| {
+        shell.write("site.tar.gz", &site.archive(lost));
+        let command =
+            "veritar backup command --name site --to b --unencrypted --keep-last 2 --format json -- zcat site.tar.gz";
+        serde_json::from_str::<serde_json::Value>(&shell.ok(command)).unwrap()
+    };
+    let mut receipts = [back_up(&[]), back_up(&[110])];
+    for receipt in &mut receipts {
+        receipt["baseline"]["losses"] = serde_json::json!([]);
+        receipt["baseline"]["items"].as_object_mut().unwrap().retain(|name, item| {
+            item.as_object_mut().unwrap().remove("name_hash");
+            !name.contains(&word(110))
+        });
+        shell.write(
+            &format!("b/{}.manifest.json", receipt["archive"].as_str().unwrap()),
+            receipt.to_string().as_bytes(),
+        );
+    }
+
+    assert!(back_up(&[110])["baseline"]["losses"][0]["name"].as_str().unwrap().contains(&word(110)));
+    shell.ok(&format!("tar -tf b/{} | grep {}", receipts[0]["archive"], word(110)));
+}

@@ -144,3 +144,22 @@ fn the_whole_passphrase_file_is_tried_after_its_first_line() {
         assert_eq!(shell.run(&script).0, exit, "{passphrase}");
     }
 }
+
+#[test]
+fn refusals_fail_and_logs_and_settings_pass() {
+    let shell = beside_a_backup();
+    for (name, content, exit) in [
+        ("db-2027-01-02.gz", "<html><body>502 Bad Gateway</body></html>", 1),
+        ("db-2027-01-02.json.gz", r#"{"message":"401 Unauthorized"}"#, 1),
+        ("db-2027-01-02.ldif.gz", "Zugriff verweigert", 1),
+        ("report-2027-01-02.html.gz", "<html><body>All is well</body></html>", 0),
+        ("php.ini.gz", "error_reporting = E_ALL", 0),
+        ("mail.err.2.gz", "", 0),
+        ("secure-20261201.gz", "", 0),
+        ("job.err.1.gz", "rsync error: timeout", 0),
+    ] {
+        let script = format!("printf '{content}' | gzip > b/{name}; veritar verify --allow-unknown b");
+        assert_eq!(shell.run(&script).0.min(1), exit, "{name}");
+        shell.ok(&format!("rm b/{name}"));
+    }
+}

@@ -1,9 +1,11 @@
 //! Checks the age of the newest backup, and reports missed runs.
 
+use jiff::Timestamp;
 use veritar_core::{code, human_duration};
 use veritar_history::{AgeOrigin, SeriesTable, TimeSource};
 
-use super::{Backup, Checks, Condition, Recent, explained, finding, how_to_ignore, is_in_future};
+use super::{Backup, Checks, Condition, Recent, explained, finding, how_to_ignore, is_in_future, runs};
+use crate::readiness::MAX_REPEATED;
 
 impl Checks<'_> {
     pub(super) fn check_age(&mut self, newest: &Backup) -> Option<Recent> {
@@ -44,17 +46,31 @@ impl Checks<'_> {
         let age = human_duration(now.duration_since(time.end).as_secs());
         let mut too_old = finding(&code::AUDIT_TOO_OLD, format!("{subject} is {age} old, but {origin} allows {limit}"));
         too_old.fix = Some(format!("{} {}", code::AUDIT_TOO_OLD.fix, how_to_ignore(self.name, self.group.table)));
+        self.pauses.extend(newest.start().map(|start| (self.findings.len(), start)));
         self.add(too_old).then_some(Recent)
     }
 
     pub(super) fn report_missed(&mut self) {
-        if self.group.table.is_some_and(SeriesTable::states_schedule) && !self.group.follows_own_schedule {
+        let now = self.options.restore_time;
+        let reuses_names = self.backups.iter().any(|backup| backup.is_replaced) && self.group.inner_runs().is_none();
+        let doubt = if reuses_names { ", or it was overwritten before an audit had stored it" } else { "" };
+        if !self.group.table.is_some_and(SeriesTable::states_schedule) || self.group.follows_own_schedule {
+            if let Some(message) = self.schedule.and_then(|schedule| schedule.describe_missed(now)) {
+                self.add(finding(&code::AUDIT_MISSED, message + doubt));
+            }
             return;
         }
-        if let Some(message) = self.schedule.and_then(|schedule| schedule.describe_missed(self.options.restore_time)) {
-            let reuses_names = self.backups.iter().any(|backup| backup.is_replaced);
-            let doubt = if reuses_names { ", or it was overwritten before an audit had stored it" } else { "" };
-            self.add(finding(&code::AUDIT_MISSED, message + doubt));
+
+        let Some(limit) = self.age_limit else { return };
+        let event = code::AUDIT_MISSED.id;
+        let mut pauses = limit.recent_pauses(&runs(self.group, self.backups), now, &self.options.grouping.zone);
+        pauses.retain(|pause| !self.accepted.covers(event, Some(pause.end)));
+        for pause in pauses.into_iter().take(MAX_REPEATED) {
+            let [start, end] = [pause.start, pause.end].map(|time: Timestamp| time.strftime("%Y-%m-%d %H:%M"));
+            let warning =
+                finding(&code::AUDIT_MISSED, format!("no backup was made between {start} and {end} UTC{doubt}"));
+            self.pauses.insert(self.findings.len(), pause.start);
+            self.add(self.accepted.offer(warning, "you know the cause", event, Some(pause.end)));
         }
     }
 }

@@ -7,22 +7,28 @@ mod age;
 mod older;
 mod policy;
 mod rehearsals;
+mod size;
 mod stated;
 
 use std::collections::{BTreeMap, BTreeSet};
+use std::path::Path;
 
+use jiff::Timestamp;
 use veritar_core::code::{self, Code, Severity};
-use veritar_core::{Finding, Location, base_name_str, counted, escaped_short, human_bytes, shell_quoted};
+use veritar_core::{Finding, Location, base_name_str, counted, escaped_short, shell_quoted};
 use veritar_history::document::ArchiveRecord;
-use veritar_history::{AgeLimit, CLOCK_TOLERANCE, ChainLink, MaxAge, Schedule, SeriesPosition, SeriesTable};
+use veritar_history::{
+    AgeLimit, CLOCK_TOLERANCE, ChainLink, MaxAge, Schedule, SeriesPosition, SeriesTable, stable_path,
+};
 
 use super::backup::{self, Backup, Condition};
 use super::chain_gaps::{self, ChainGap};
 use super::cluster_signs::ClusterSign;
 use super::grouping::Group;
 use super::series_details::SeriesDetails;
-use super::trends::{self, Decline, PERCENT};
+use super::trends::Trend;
 use super::{Series, contents, frozen, lost_files, mounts};
+use crate::acceptance::Acceptances;
 use crate::details::Details;
 use crate::losses;
 use crate::observations::Observations;
@@ -59,11 +65,7 @@ pub(super) fn check_series(
     let compared = contents::compared(&backups, records);
     let details = &SeriesDetails::new(details, &compared);
     let censuses = &|index| details.census(index);
-    let runs = match group.inner_runs() {
-        Some(times) => times.into_iter().map(|time| SeriesPosition { numbered: None, taken: Some(time) }).collect(),
-        None => backups.iter().map(Backup::position).collect(),
-    };
-    let schedule = Schedule::of(runs, options.restore_time);
+    let schedule = Schedule::of(runs(group, &backups), options.restore_time);
     let mut checks = Checks::new(group, &backups, schedule.as_ref(), records, observed, options);
 
     let evidence = match backups.iter().enumerate().rfind(|(_, backup)| !backup.is_deleted) {
@@ -77,15 +79,19 @@ pub(super) fn check_series(
             None
         }
     };
-    checks.check_statements(details);
+    let mut lost_required = checks.check_statements(details);
     let indexes: Vec<_> = compared.iter().filter_map(|backup| Some((backup.record?, backup.start()))).collect();
-    let choices = options.items.for_series(|name| group.is_meant_by(name));
+    let choices = checks.accepted.choices.clone();
     let mut losses = losses::find(&indexes, records, censuses, &choices);
     lost_files::add_essential(&mut losses, &compared, details, &choices);
     let newest_intact = compared.last().map(|backup| backup.name()).unwrap_or_default();
     for finding in losses::findings(&losses, &newest_intact, group.series_name(), records) {
         checks.add(finding);
     }
+    lost_required.retain(|required| {
+        !losses.iter().any(|loss| Path::new(&loss.name).ends_with(required.name.trim_start_matches(['*', '/'])))
+    });
+    losses.splice(..0, lost_required);
     let to_restore = checks.choose_restore();
     let chain: Vec<&Backup> = to_restore.iter().filter_map(|position| backups.get(*position)).collect();
     if let Some((loss, last)) = mounts::emptied_directory(&chain, records, censuses, &choices).zip(chain.last()) {
@@ -94,7 +100,10 @@ pub(super) fn check_series(
     checks.repeat_run_warnings(&chain, records);
     checks.suggest_increments();
     if evidence.is_some() {
-        let findings = [frozen::check(&backups, records, censuses), lost_files::ordinary(&compared, details, &losses)];
+        let findings = [
+            frozen::check(&backups, records, censuses, &checks.accepted),
+            lost_files::ordinary(&compared, details, &losses),
+        ];
         for finding in findings.into_iter().flatten() {
             checks.add(finding);
         }
@@ -116,6 +125,7 @@ pub(super) fn check_series(
         table: group.table.cloned(),
         draft: None,
         findings: checks.findings,
+        pauses: checks.pauses,
         restored_with: None,
         muted: BTreeSet::new(),
         is_being_written: group.members.iter().any(|member| member.file.is_being_written(options.restore_time)),
@@ -124,6 +134,13 @@ pub(super) fn check_series(
         hidden_losses: losses::hidden(&indexes, records, censuses, &choices, group.series_name()),
         backups,
     })
+}
+
+fn runs<'b>(group: &Group<'_>, backups: &'b [Backup]) -> Vec<SeriesPosition<'b>> {
+    match group.inner_runs() {
+        Some(times) => times.into_iter().map(|time| SeriesPosition { numbered: None, taken: Some(time) }).collect(),
+        None => backups.iter().map(Backup::position).collect(),
+    }
 }
 
 pub(super) fn how_to_ignore(series: &str, table: Option<&SeriesTable>) -> String {
@@ -165,11 +182,11 @@ struct Checks<'a> {
     schedule: Option<&'a Schedule>,
     records: &'a [ArchiveRecord],
     options: &'a AuditOptions,
-    /// The full backups that are much smaller than usual.
-    shrunk: BTreeMap<usize, Decline>,
-    /// See [`trends::Trend::settled`].
-    shrank_long_ago: Option<Decline>,
+    accepted: Acceptances<'a>,
+    sizes: Trend,
     findings: Vec<Finding>,
+    /// See [`Series::pauses`].
+    pauses: BTreeMap<usize, Timestamp>,
 }
 
 impl<'a> Checks<'a> {
@@ -181,10 +198,13 @@ impl<'a> Checks<'a> {
         observed: &Observations,
         options: &'a AuditOptions,
     ) -> Self {
-        let sizes = trends::sizes(backups);
-        let mut shrunk = sizes.declines;
-        shrunk.extend(trends::file_size_of_first(backups));
-        Self {
+        let choices = options.items.for_series(|name| group.is_meant_by(name));
+        let accepted = Acceptances { choices, series: group.series_name() };
+        let mut gaps = chain_gaps::find(backups, records, observed.has_history, group.table, &options.grouping.zone);
+        gaps.retain(|position, gap| {
+            gap.event.as_ref().is_none_or(|event| !accepted.covers(event, backups[*position].start()))
+        });
+        let checks = Self {
             name: &group.name,
             group,
             age_limit: match group.follows_own_schedule {
@@ -193,15 +213,17 @@ impl<'a> Checks<'a> {
                 }
                 false => AgeLimit::of(group.table, options.max_age, schedule),
             },
-            gaps: chain_gaps::find(backups, records, observed.has_history, group.table, &options.grouping.zone),
+            gaps,
             backups,
             schedule,
             records,
             options,
-            shrunk,
-            shrank_long_ago: sizes.settled,
+            accepted,
+            sizes: Trend::default(),
             findings: Vec::new(),
-        }
+            pauses: BTreeMap::new(),
+        };
+        Self { sizes: checks.follow_sizes(), ..checks }
     }
 
     fn record(&self, backup: &Backup) -> Option<&'a ArchiveRecord> {
@@ -232,6 +254,7 @@ impl<'a> Checks<'a> {
         }
         let recent = self.check_age(newest);
         self.report_unreadable(position);
+        self.report_older_chains(newest);
         self.report_older_failures(position);
         self.check_rehearsals(newest);
         self.report_other_machine(newest);
@@ -272,13 +295,13 @@ impl<'a> Checks<'a> {
         let name = newest.name();
         let (subject, bad) = match self.chain(position) {
             Ok(_) => {
-                if let Some(gap) = self.links(position).filter_map(|(link, _)| self.gaps.get(&link)).last() {
-                    self.add(finding(&code::AUDIT_CHAIN_GAP, gap.message.clone()).with_severity(Severity::Warning));
+                if let Some(gap) = self.links(position).filter_map(|(link, _)| self.gap_before(link)).last() {
+                    self.add(gap.with_severity(Severity::Warning));
                 }
                 return Some(Intact);
             }
             Err(BrokenChain::Gap(position)) => {
-                return self.refuse(finding(&code::AUDIT_CHAIN_GAP, self.gaps.get(&position)?.message.clone()));
+                return self.refuse(self.gap_before(position)?);
             }
             Err(BrokenChain::Link(link)) if link.path == newest.path => (name, link),
             Err(BrokenChain::Link(link)) => (format!("{name} is incremental and needs {}, which", link.name()), link),
@@ -298,6 +321,16 @@ impl<'a> Checks<'a> {
                 fix: Some("Put that archive back, or make a full backup.".to_owned()),
                 ..finding(&code::AUDIT_NEWEST_FAILED, format!("{subject} was deleted"))
             },
+        })
+    }
+
+    fn gap_before(&self, position: usize) -> Option<Finding> {
+        const HARMLESS: &str = "the job did not run, or tar only excluded these files";
+        let gap = self.gaps.get(&position)?;
+        let finding = finding(&code::AUDIT_CHAIN_GAP, gap.message.clone());
+        Some(match &gap.event {
+            Some(event) => self.accepted.offer(finding, HARMLESS, event, self.backups[position].start()),
+            None => finding,
         })
     }
 
@@ -345,48 +378,10 @@ impl<'a> Checks<'a> {
         Err(BrokenChain::NoFullBackup)
     }
 
-    /// Returns the size of a full backup and the usual size, if it is much smaller.
-    fn shrinkage(&self, position: usize) -> Option<(u64, u64)> {
-        if let Some(decline) = self.shrunk.get(&position) {
-            return Some((decline.value, decline.usual));
-        }
-        // The receipt also knows the sizes of the backups that retention has deleted.
-        let backup = self.backups.get(position)?;
-        let (content_bytes, receipt) = (backup.content_bytes?, self.record(backup)?.receipt.as_ref()?);
-        Some((receipt.shrank_to.unwrap_or(content_bytes), receipt.shrank_from?))
-    }
-
-    /// Whether `veritar backup` took the archive for a possible increment, and the user has not said what it is.
-    fn may_lack_old_files(&self, backup: &Backup) -> bool {
-        let receipt = self.record(backup).and_then(|record| record.receipt.as_ref());
-        backup.has_only_new_files && receipt.is_some_and(|receipt| receipt.looks_incremental)
-    }
-
-    /// Checks the size of the newest full backup. Without an intact one, [`Self::check_condition`] has reported an
-    /// error.
-    fn check_size(&mut self, newest: usize) -> Option<UsualSize> {
-        let position = self.chain(newest).ok()?;
-        let full = self.backups.get(position)?;
-        let compare =
-            |size, usual| format!("{} has {} of data, usually {}", full.name(), human_bytes(size), human_bytes(usual));
-        if let Some((size, usual)) = self.shrinkage(position) {
-            return self.add(finding(&code::AUDIT_NEWEST_SHRUNK, compare(size, usual))).then_some(UsualSize);
-        }
-
-        if self.may_lack_old_files(full) {
-            let message = format!("{} lacks the old files of the last full backup", full.name());
-            return self.add(finding(&code::AUDIT_NEWEST_SHRUNK, message)).then_some(UsualSize);
-        }
-
-        let size = full.size()?;
-        if let Some(decline) = self.shrank_long_ago
-            && let Some(larger) = self.backups.get(decline.last_usual).filter(|larger| !larger.is_deleted)
-            && let Some((size, _)) = larger.size().and_then(|earlier| size.change_since(earlier).shrinkage())
-        {
-            let message = format!("{} up to {}", compare(size, decline.usual), larger.name());
-            self.add(finding(&code::AUDIT_SHRUNK, message));
-        }
-        Some(UsualSize)
+    /// Whether the user has accepted a lasting finding, and every full backup since then `has_it`.
+    fn is_still_accepted(&self, event: &str, has_it: impl Fn(&ArchiveRecord) -> bool) -> bool {
+        let mut full = self.backups.iter().filter(|backup| backup.is_comparable && !backup.is_incremental);
+        self.accepted.covers_since(event, || full.rfind(|backup| !self.record(backup).is_some_and(&has_it))?.start())
     }
 
     /// Reports a series whose archives were all deleted. Returns `None` if it was never repeated.
@@ -443,7 +438,8 @@ impl<'a> Checks<'a> {
     fn repeat_run_warnings(&mut self, chain: &[&Backup], records: &[ArchiveRecord]) {
         let mut repeated = Vec::new();
         for link in chain.iter().rev() {
-            let mut warnings = self.record(link).map(|record| run_warnings(record, records)).unwrap_or_default();
+            let mut warnings =
+                self.record(link).map(|record| run_warnings(record, records, &self.accepted)).unwrap_or_default();
             warnings.retain(|warning| !repeated.contains(&warning.code));
             repeated.push(&code::AUDIT_CHANGED_FILE);
             for warning in warnings {
@@ -458,9 +454,22 @@ impl<'a> Checks<'a> {
             return;
         }
         for link in record.profile().iter().flat_map(|own| &own.bare_links) {
+            let path = stable_path(link.path.as_bytes());
+            let event = format!("{}/{path}", code::AUDIT_ONLY_LINKS.id);
+            let has_link = |other: &ArchiveRecord| {
+                other
+                    .profile()
+                    .iter()
+                    .flat_map(|own| &own.bare_links)
+                    .any(|own| stable_path(own.path.as_bytes()) == path)
+            };
+            if self.is_still_accepted(&event, has_link) {
+                continue;
+            }
             let (link, target) = (escaped_short(link.path.as_bytes()), escaped_short(link.target.as_bytes()));
             let message = format!("{} has hardly any files, and {link} is only a link to {target}", newest.name());
-            self.add(finding(&code::AUDIT_ONLY_LINKS, message));
+            let warning = finding(&code::AUDIT_ONLY_LINKS, message);
+            self.add(self.accepted.offer(warning, "another job does that", &event, newest.start()));
         }
     }
 
@@ -491,31 +500,6 @@ impl<'a> Checks<'a> {
         self.check_file_size(newest);
     }
 
-    /// Compares the size of a file whose content is unknown with that of the earlier ones.
-    fn check_file_size(&mut self, newest: &Backup) {
-        if let Some(Decline { value, usual, .. }) = trends::file_size_of_newest(self.backups) {
-            let message = format!("{} has {}, usually {}", newest.name(), human_bytes(value), human_bytes(usual));
-            let why = "The file may be truncated or empty. veritar could not read its content.";
-            let fix = "Check it with the program that wrote it. If it is complete, use `--severity audit/newest-shrunk=warning`.";
-            self.add(explained(finding(&code::AUDIT_NEWEST_SHRUNK, message), why, fix));
-        }
-    }
-
-    fn check_compression(&mut self, position: usize, newest: &Backup, record: &ArchiveRecord) {
-        let ratios = trends::ratios(self.backups, record, self.records);
-        // Small incremental backups have no ratio, so the decline may be that of an earlier link in the chain.
-        let first = self.chain(position).unwrap_or(position);
-        let Some((found_in, decline)) = ratios.declines.range(first..=position).next_back() else { return };
-        let name = self.backups.get(*found_in).unwrap_or(newest).name();
-        let ratio = |percent: u64| format!("{}.{}:1", percent / PERCENT, percent % PERCENT / 10);
-        let last_usual = self.backups.get(decline.last_usual).filter(|backup| !backup.is_deleted);
-        let last_usual =
-            last_usual.map(|backup| format!("; the last usual backup is {}", backup.name())).unwrap_or_default();
-        let message =
-            format!("{name} is compressed {}, usually {}{last_usual}", ratio(decline.value), ratio(decline.usual));
-        self.add(finding(&code::AUDIT_INCOMPRESSIBLE, message));
-    }
-
     fn report_lack_of_rules(&mut self, record: &ArchiveRecord) {
         let has_requirements = self.group.table.is_some_and(|table| !table.required.is_empty());
         if !has_requirements && record.rules.iter().all(|rules| rules.product == "any") {
@@ -530,7 +514,7 @@ impl<'a> Checks<'a> {
         let mut candidates = Vec::new();
         for (position, backup) in self.backups.iter().enumerate().rev() {
             let Ok(full) = self.chain(position) else { continue };
-            let lacks_files = self.backups.get(full).is_some_and(|full| self.may_lack_old_files(full));
+            let lacks_files = self.may_lack_old_files(full);
             let has_shrunk = is_error(&code::AUDIT_NEWEST_SHRUNK) && (lacks_files || self.shrinkage(full).is_some());
             let has_failed = is_error(&code::AUDIT_REHEARSAL_FAILED) && self.has_failed_rehearsal(backup);
             let is_doubtful = has_shrunk || has_failed || is_in_future(backup, self.options);

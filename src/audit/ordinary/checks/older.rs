@@ -6,7 +6,7 @@
 use veritar_core::code::{self, Severity};
 use veritar_core::{Finding, FindingKind, base_name_str, escaped_short, parent_path_str};
 use veritar_history::document::Overall;
-use veritar_history::intended_path;
+use veritar_history::{OlderChainFault, intended_path};
 
 use super::{Checks, finding};
 use crate::ordinary::backup::{Backup, Condition};
@@ -26,6 +26,20 @@ impl Checks<'_> {
         }
         for finding in findings {
             self.add(finding);
+        }
+    }
+
+    /// Reports the chains that precede the newest one in a directory of duplicity.
+    pub(super) fn report_older_chains(&mut self, newest: &Backup) {
+        let chains = self.record(newest).and_then(|record| record.duplicity()).map(|chain| &chain.older_faults);
+        for OlderChainFault { time, reason, is_damaged, has_decayed } in chains.into_iter().flatten() {
+            let day = jiff::Timestamp::from_second(*time).unwrap_or_default().strftime("%F");
+            let (code, state) = match is_damaged {
+                true => (&code::AUDIT_OLDER_DAMAGED, "does not pass"),
+                false => (&code::AUDIT_OLDER_UNCHECKED, "could not be checked"),
+            };
+            let fault = finding(code, format!("the older chain of {day} in {} {state}: {reason}", newest.name()));
+            self.add(if *has_decayed { fault.with_severity(Severity::Warning) } else { fault });
         }
     }
 

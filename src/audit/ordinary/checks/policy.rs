@@ -3,13 +3,15 @@
 use std::collections::BTreeSet;
 
 use veritar_core::code::{self, OnError, Severity};
-use veritar_core::{Finding, base_name_str, escaped_short};
-use veritar_history::document::ArchiveRecord;
+use veritar_core::{Finding, base_name_str, escaped_short, to_u64};
+use veritar_history::document::{self, ArchiveRecord};
+use veritar_history::stable_path;
 
 use super::{Backup, Checks, finding};
+use crate::acceptance::broad_option;
 use crate::ordinary::backup::Breach;
 use crate::policy::{exceeded_age_rules, problems_of_chain};
-use crate::readiness::{is_repeated, repeated};
+use crate::readiness::{MAX_REPEATED, is_repeated, repeated};
 
 impl Checks<'_> {
     pub(super) fn apply_policy(&mut self, position: usize, newest: &Backup, record: &ArchiveRecord) {
@@ -28,15 +30,41 @@ impl Checks<'_> {
                 true => is_complete,
                 false => std::ptr::eq(*link, record) || self.options.fail_on_warning,
             };
-            warning.severity == Severity::Warning && is_shown
+            let event = event_of(warning);
+            let has_it = |other: &ArchiveRecord| other.findings.iter().any(|own| event_of(own) == event);
+            warning.severity == Severity::Warning
+                && is_shown
+                && !(can_be_accepted(warning, link) && self.is_still_accepted(&event, has_it))
         });
         let mut codes = BTreeSet::new();
         for (count, (link, warning)) in warnings.into_iter().enumerate() {
             if is_repeated(warning, count, &mut codes) {
                 let name = if std::ptr::eq(link, record) { newest.name() } else { file_name(link.path()) };
-                self.findings.push(repeated(warning, &name));
+                let mut finding = repeated(warning, &name);
+                if let Some(advice) = finding.fix.as_mut().filter(|_| can_be_accepted(warning, link)) {
+                    while let Some(option) = broad_option(advice) {
+                        let narrow = self.accepted.option(&event_of(warning), newest.start());
+                        advice.replace_range(option, &narrow.replace('`', "?"));
+                    }
+                }
+                self.findings.push(finding);
             }
         }
+    }
+}
+
+/// The summary of a record has only the first warnings, so accepting those would hide the others.
+fn can_be_accepted(warning: &document::Finding, record: &ArchiveRecord) -> bool {
+    warning.member().is_none() || record.count_findings(Severity::Warning) <= to_u64(MAX_REPEATED)
+}
+
+/// Names a warning about an archive for an acceptance.
+fn event_of(warning: &document::Finding) -> String {
+    match warning.member() {
+        Some(member) => {
+            format!("{}/{}", warning.code, escaped_short(stable_path(&member).as_bytes()).replace('`', "?"))
+        }
+        None => warning.code.to_string(),
     }
 }
 

@@ -9,7 +9,7 @@ use clap::{Arg, ArgMatches, Command, Parser};
 
 use super::{
     ACCEPT_LOSS, CONFIGURED_RESULTS, Config, KEYS, LIMIT_ENV, RESULTS, SERIES_TABLE, SEVERITY_ENV, SHARED_ACCEPTANCE,
-    ValueKind, comma_separated_values, directories, variable,
+    SHARED_LOSS, ValueKind, comma_separated_values, directories, variable,
 };
 use crate::cli::args::help::with_command_groups;
 use crate::cli::args::typed_options::TypedOptions;
@@ -103,7 +103,13 @@ impl Config {
         let TypedSubcommand { definition, matches, position } = typed.subcommand();
         let mut settings: Vec<OsString> = Vec::new();
         for option in definition.get_arguments() {
-            settings.extend(self.arguments_for(option, matches).unwrap_or_default());
+            if setting_name(option) == Some(ACCEPT_LOSS) {
+                let may_delete = definition.get_arguments().any(|other| other.get_long() == Some(SHARED_LOSS));
+                let name = if may_delete { SHARED_LOSS } else { ACCEPT_LOSS };
+                settings.extend(self.acceptances().iter().map(|value| format!("--{name}={value}").into()));
+            } else {
+                settings.extend(self.arguments_for(option, matches).unwrap_or_default());
+            }
         }
         for (key, flag) in [(ACCEPT_LOSS, SHARED_ACCEPTANCE), (RESULTS, CONFIGURED_RESULTS)] {
             if self.is_only_configured((key, flag), definition, matches) {

@@ -3,8 +3,8 @@
 //! ```text
 //!   flag ──► environment VERITAR_* ──► --config FILE ──► ~/.config/veritar/veritar.toml ──► /etc/veritar/veritar.toml
 //! ```
-//! The first source that sets a key wins. Severities and limits are merged entry by entry. Commands receive the
-//! settings as if they had been typed as options.
+//! The first source that sets a key wins. Severities and limits are merged entry by entry, and acceptances add up.
+//! Commands receive the settings as if they had been typed as options.
 //!
 //! A file in the current directory is not read unless the user names it. Otherwise, anyone who can write to the
 //! directory of the archives could change their verdicts.
@@ -115,6 +115,8 @@ const KEYS: &[Key] = &[
 pub(crate) const ACCEPT_LOSS: &str = "accept-loss";
 /// The hidden flag of `veritar backup` which says that the user has not given [`ACCEPT_LOSS`] to this job alone.
 pub(crate) const SHARED_ACCEPTANCE: &str = "shared-acceptance";
+/// The hidden option of `veritar backup` that receives the acceptances from the configuration and from `[common]`.
+pub(crate) const SHARED_LOSS: &str = "shared-loss";
 
 /// The key that names the stored results.
 const RESULTS: &str = "results";
@@ -184,6 +186,12 @@ impl Config {
             }
         }
         by_name.into_values()
+    }
+
+    /// Returns the acceptances of all files and of the environment.
+    fn acceptances(&self) -> Vec<String> {
+        let in_files = self.files.iter().filter_map(|file| file.values.get(ACCEPT_LOSS)).flatten().cloned();
+        in_files.chain(variable("VERITAR_ACCEPT_LOSS").map(|value| value.to_string_lossy().into_owned())).collect()
     }
 
     fn values(&self, name: &str) -> Option<&[String]> {

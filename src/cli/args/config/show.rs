@@ -115,6 +115,14 @@ fn in_environment(variable: &str, name: &str) -> Option<(String, String)> {
 
 /// Returns the effective values of a key, and their origin.
 fn effective(config: &Config, key: &Key) -> (Vec<String>, String) {
+    let (values, origin) = from_first_source(config, key);
+    match config.acceptances() {
+        all if key.name == super::ACCEPT_LOSS && all.len() > values.len() => (all, format!("{origin} and others")),
+        _ => (values, origin),
+    }
+}
+
+fn from_first_source(config: &Config, key: &Key) -> (Vec<String>, String) {
     if let Some(value) = variable(&key.variable()) {
         let values = if key.kind == ValueKind::Directories { directories(&value) } else { vec![value.into()] };
         return (

@@ -21,7 +21,7 @@ use super::notify::{Notifier, NotifyArgs, NotifyOn, RunEnd, not_run_phrase};
 use super::plan_errors::{PlanTable, invalid_keys};
 use super::shared_series::{PlanEntry, find_shared_series};
 use super::{PreparedBackup, show};
-use crate::cli::args::config::{ACCEPT_LOSS, Config, SHARED_ACCEPTANCE, TypedArgs};
+use crate::cli::args::config::{ACCEPT_LOSS, Config, SHARED_LOSS, TypedArgs};
 use crate::cli::args::{Global, ReportFormat, files};
 use crate::cli::terminal::exit::{CliError, Exit};
 use crate::cli::terminal::output;
@@ -313,11 +313,10 @@ fn read_plan(args: &AllArgs, text: &str, config: &Config) -> Result<Vec<PlanEntr
                 return Err(invalid(format!("{table} is not a table; write [{table}]")));
             };
             let mut keys = common.clone();
-            keys.extend(own_keys.clone());
-            let has_values = |value: &Value| value.as_array().is_none_or(|values| !values.is_empty());
-            if common.get(ACCEPT_LOSS).is_some_and(has_values) && !own_keys.contains_key(ACCEPT_LOSS) {
-                keys.insert(SHARED_ACCEPTANCE.to_owned(), Value::Boolean(true));
+            if let Some(shared) = keys.remove(ACCEPT_LOSS) {
+                keys.insert(SHARED_LOSS.to_owned(), shared);
             }
+            keys.extend(own_keys.clone());
             let place = PlanTable { path: &args.plan, text, name: table, index };
             let command = parse_keys(args, table, &keys, config).map_err(|error| place.locate(error))?;
             commands.push(PlanEntry { table, index, keys: own_keys, command });

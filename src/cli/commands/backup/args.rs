@@ -19,7 +19,7 @@ use super::notify::NotifyArgs;
 use super::swarm::SwarmArgs;
 use super::ucp::UcpArgs;
 use super::ucp_api::UcpApiArgs;
-use crate::cli::args::config::SHARED_ACCEPTANCE;
+use crate::cli::args::config::{SHARED_ACCEPTANCE, SHARED_LOSS};
 use crate::cli::args::keep::{KEEP_HEADING, KeepArgs};
 use crate::cli::args::{CheckArgs, ItemArgs, ReportFormat, RunArgs, SecretArgs, values};
 use crate::cli::terminal::exit::CliError;
@@ -214,6 +214,8 @@ pub(super) struct CommonArgs {
     /// The values of --accept-loss are shared with other jobs (set internally)
     #[arg(long = SHARED_ACCEPTANCE, hide = true)]
     pub(super) shared_acceptance: bool,
+    #[arg(long = SHARED_LOSS, hide = true)]
+    pub(super) shared_loss: Vec<String>,
     #[command(flatten)]
     pub(super) keys: SecretArgs,
     #[command(flatten)]

@@ -343,6 +343,7 @@ fn backup_options(common: &CommonArgs, product: &str, secrets: &BackupSecrets) -
     if common.shared_acceptance {
         items.silenced = std::mem::take(&mut items.accepted);
     }
+    items.silenced.extend(common.shared_loss.iter().map(|text| veritar_history::AcceptedLoss::parse(text)));
 
     Ok(BackupOptions {
         level: None,

@@ -160,6 +160,7 @@ pub(crate) fn run(args: &Diff) -> Result<Exit, CliError> {
         last_read,
         unchanged_to: None,
     };
+    patterns::warn_if_inner(&args.only);
     let (exit, archives) = match archive_and_directory {
         Some(_) if args.strip_components > 0 => {
             return Err(CliError::Usage(

@@ -1,12 +1,22 @@
-//! Warns about patterns that match nothing, because they are not relative to the compared directory.
+//! Warns about patterns that match nothing, because they lead out of what is compared.
 
 use std::ffi::OsStr;
 use std::path::{Path, PathBuf};
 
 use veritar_core::{escaped_path, shell_quoted};
-use veritar_verify::absolute_paths;
+use veritar_verify::{NamePattern, absolute_paths};
 
 use crate::cli::terminal::output;
+
+/// Prints a warning for each of the `patterns` that names a file in an inner archive.
+pub(super) fn warn_if_inner(patterns: &[String]) {
+    for pattern in patterns {
+        if NamePattern::new(pattern.as_bytes(), false).is_ok_and(|pattern| pattern.names_inner_archive()) {
+            let pattern = shell_quoted(pattern);
+            output::print_warning(&format!("{pattern} is not compared; to compare inner archives, use --inside"));
+        }
+    }
+}
 
 /// Prints a warning for each of the `patterns` that is an absolute path, or begins with the name of `directory`.
 pub(super) fn warn_unless_relative(patterns: &[String], directory: &Path) {

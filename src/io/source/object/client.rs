@@ -2,8 +2,9 @@
 //! where the `object_store` crate falls short.
 
 use std::io;
-use std::sync::OnceLock;
+use std::path::Path;
 use std::sync::atomic::{AtomicU64, Ordering};
+use std::sync::{LazyLock, OnceLock};
 use std::time::Duration;
 
 use async_trait::async_trait;
@@ -17,13 +18,15 @@ use object_store::client::{
     ReqwestConnector,
 };
 use object_store::signer::Method;
-use object_store::{BackoffConfig, Certificate, ClientOptions, HeaderMap, HeaderValue, RetryConfig};
+use object_store::{BackoffConfig, ClientConfigKey, ClientOptions, HeaderMap, HeaderValue, RetryConfig};
 use tracing::debug;
 
 use super::error::{IncompleteList, NoConditionalWrites, element, explained};
 use super::key;
+use super::profile::Profile;
 use super::settings::variable;
 use super::url::Scheme;
+use crate::http::{self, Trust, USER_AGENT};
 
 /// A request is retried if the server sends nothing for this long.
 const READ_TIMEOUT: Duration = Duration::from_mins(1);
@@ -50,25 +53,42 @@ pub(super) fn retries() -> RetryConfig {
 }
 
 pub(super) fn client_options() -> io::Result<ClientOptions> {
-    static OPTIONS: OnceLock<ClientOptions> = OnceLock::new();
-    if let Some(options) = OPTIONS.get() {
-        return Ok(options.clone());
-    }
+    // A mistake is reported here, because `object_store` would obscure it.
+    named_trust()?;
     // Unencrypted connections are allowed, but only addresses with http:// use them.
-    let mut options = ClientOptions::new()
+    Ok(ClientOptions::new()
         .with_allow_http(true)
         .with_timeout_disabled()
         .with_connect_timeout(CONNECT_TIMEOUT)
         .with_read_timeout(READ_TIMEOUT)
-        .with_user_agent(HeaderValue::from_static(concat!("veritar/", env!("CARGO_PKG_VERSION"))));
-    if let Some(path) = variable("AWS_CA_BUNDLE") {
-        let failed = |error: String| io::Error::other(format!("failed to read AWS_CA_BUNDLE {path}: {error}"));
-        let pem = std::fs::read(&path).map_err(|error| failed(error.to_string()))?;
-        for certificate in Certificate::from_pem_bundle(&pem).map_err(|error| failed(error.to_string()))? {
-            options = options.with_root_certificate(certificate);
-        }
-    }
-    Ok(OPTIONS.get_or_init(|| options).clone())
+        .with_user_agent(HeaderValue::from_static(USER_AGENT)))
+}
+
+/// Returns the CAs of the system with the certificates that the user has named, if there are any.
+fn named_trust() -> io::Result<Option<&'static Trust>> {
+    static TRUST: LazyLock<Result<Option<Trust>, String>> = LazyLock::new(|| {
+        let in_profile =
+            || Some(("ca_bundle", Profile::read().ok()??.get("ca_bundle").filter(|path| Path::new(path).is_file())?));
+        let Some((setting, path)) = variable("AWS_CA_BUNDLE").map(|path| ("AWS_CA_BUNDLE", path)).or_else(in_profile)
+        else {
+            return Ok(variable("SSL_CERT_FILE").and_then(|_| Trust::of_system().ok()));
+        };
+        let pem = std::fs::read(&path).map_err(|error| error.to_string());
+        let trust = pem.and_then(|pem| Trust::of_system().unwrap_or_default().with_named(&pem));
+        trust.map(Some).map_err(|error| format!("failed to read {setting} {path}: {error}"))
+    });
+    TRUST.as_ref().map(Option::as_ref).map_err(|message| io::Error::other(message.clone()))
+}
+
+/// Builds a client like that of `object_store`, which cannot be given a verifier.
+fn client_with(trust: Trust, options: &ClientOptions) -> Result<HttpClient, Box<dyn std::error::Error + Send + Sync>> {
+    let allows_http = options.get_config_value(&ClientConfigKey::AllowHttp).is_some_and(|value| value == "true");
+    let builder = http::builder(trust)?
+        .https_only(!allows_http)
+        .connect_timeout(CONNECT_TIMEOUT)
+        .read_timeout(READ_TIMEOUT)
+        .default_headers(options.get_default_headers().cloned().unwrap_or_default());
+    Ok(HttpClient::new(builder.no_gzip().no_brotli().no_zstd().no_deflate().build()?))
 }
 
 /// Creates a client for requests that `object_store` does not offer.
@@ -111,7 +131,13 @@ struct Client {
 
 impl Client {
     fn connect(options: &ClientOptions, store: Option<Scheme>) -> object_store::Result<HttpClient> {
-        Ok(HttpClient::new(Self { http: ReqwestConnector::default().connect(options)?, store }))
+        let http = match named_trust() {
+            Ok(Some(trust)) => client_with(trust.clone(), options),
+            // This fails on a system without CAs, which `http://` does not need.
+            _ => ReqwestConnector::default().connect(options).or_else(|_| client_with(Trust::default(), options)),
+        };
+        let http = http.map_err(|source| object_store::Error::Generic { store: "HTTP", source })?;
+        Ok(HttpClient::new(Self { http, store }))
     }
 
     async fn execute_logged(&self, request: HttpRequest) -> Result<HttpResponse, HttpError> {

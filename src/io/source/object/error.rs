@@ -78,7 +78,9 @@ pub(super) fn explained(error: &object_store::Error) -> io::Error {
         return io::Error::other(incomplete.to_string());
     }
     if is_connection_error(error) {
-        let advice = if cause.contains("certificate") {
+        let advice = if cause.contains("CaUsedAsEndEntity") {
+            "the server's certificate is self-signed, so name a copy of it in AWS_CA_BUNDLE"
+        } else if cause.contains("certificate") {
             "check the server's certificate, and name a private authority in AWS_CA_BUNDLE"
         } else {
             "check the network and the address"

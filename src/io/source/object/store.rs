@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 use std::future::Future;
 use std::io;
 use std::ops::Range;
-use std::sync::{Arc, LazyLock, Mutex, PoisonError};
+use std::sync::{Arc, Mutex, PoisonError};
 
 use bytes::Bytes;
 use futures_util::TryStreamExt as _;
@@ -13,7 +13,6 @@ use object_store::path::Path;
 use object_store::{
     Error, GetOptions, GetRange, GetResult, ObjectMeta, ObjectStore, ObjectStoreExt as _, PutMode, PutPayload,
 };
-use tokio::runtime::Runtime;
 use veritar_core::to_usize;
 
 use super::checksum::StoredChecksum;
@@ -23,20 +22,8 @@ use super::settings::{self, Access};
 use super::stream::ObjectStream;
 use super::url::{ObjectUrl, Scheme};
 use super::{ObjectInfo, key, upload};
+pub(super) use crate::http::runtime;
 use crate::source::{BufferedSource, CHUNK_BYTES, OpenFile};
-
-/// The runtime for all requests. It has two threads, because one cannot decrypt TLS as fast as a fast network delivers
-/// it.
-static RUNTIME: LazyLock<Result<Runtime, String>> = LazyLock::new(|| {
-    // If the program that uses this library has already installed a provider, this call leaves it in place.
-    let _ = crate::tls::tls_provider().install_default();
-    let mut builder = tokio::runtime::Builder::new_multi_thread();
-    builder.worker_threads(2).thread_name("object-store").enable_all().build().map_err(|error| error.to_string())
-});
-
-pub(super) fn runtime() -> io::Result<&'static Runtime> {
-    RUNTIME.as_ref().map_err(|error| io::Error::other(format!("failed to start threads for requests: {error}")))
-}
 
 /// Objects up to this size are fetched with a single GET request, without a HEAD request first.
 const SMALL_OBJECT_BYTES: u64 = CHUNK_BYTES as u64;
@@ -81,6 +68,8 @@ impl ObjectUrl {
             let (store, path) = self.connect_to_object().await?;
             let head = GetOptions { head: true, ..GetOptions::default() };
             let response = match store.get_opts(&path, head).await {
+                // Some web servers have no route for HEAD.
+                Err(Error::NotFound { .. }) if self.is_web() => store.get_opts(&path, GetOptions::default()).await,
                 // A response to HEAD does not say why it failed, and a signed URL may allow only GET.
                 Err(error) if may_succeed_differently(&error) => store.get_opts(&path, GetOptions::default()).await,
                 response => response,

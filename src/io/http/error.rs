@@ -1,6 +1,7 @@
 //! Defines the reasons why an HTTP request can fail without a usable response. The messages give no advice, because the
 //! right advice depends on the server. The caller adds it.
 
+use std::error::Error;
 use std::time::Duration;
 use std::{fmt, io};
 
@@ -11,19 +12,23 @@ use super::MAX_BODY_BYTES;
 
 /// The error of a request that got no usable response.
 #[derive(Debug)]
-pub(crate) struct RequestError {
-    pub(crate) cause: RequestFailure,
+pub struct RequestError {
+    /// What went wrong.
+    pub cause: RequestFailure,
     /// Whether the server may have received the request.
-    pub(crate) was_sent: bool,
+    pub was_sent: bool,
 }
 
+/// The reason why a request failed.
 #[derive(Debug)]
-pub(crate) enum RequestFailure {
+pub enum RequestFailure {
     /// veritar was asked to stop.
     Stopped,
     /// The host name could not be resolved.
     Resolve(io::Error),
+    /// No connection was established.
     Connect(io::Error),
+    /// TLS has failed.
     Tls(rustls::Error),
     /// The connection was lost.
     Connection(io::Error),
@@ -35,51 +40,49 @@ pub(crate) enum RequestFailure {
     NoResponse,
     /// The connection was closed in the middle of the response.
     Truncated,
+    /// The response exceeds a limit.
     TooLarge,
+    /// The response is no valid HTTP.
     InvalidHttp(String),
 }
 
-/// The reason why the socket stopped waiting. It is wrapped in an [`io::Error`] so that it can pass through the TLS
-/// layer.
-#[derive(Debug, Clone, Copy)]
-pub(crate) enum Interrupt {
-    Stop,
-    Idle(Duration),
-    Deadline(Duration),
-}
+impl Error for RequestFailure {}
 
-impl fmt::Display for Interrupt {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.write_str(match self {
-            Self::Stop => "veritar was asked to stop",
-            Self::Idle(_) => "no data received",
-            Self::Deadline(_) => "request timed out",
-        })
+/// Returns the cause of an error. An [`io::Error`] does not count the error that it wraps as its source.
+fn cause_of<'e>(error: &&'e (dyn Error + 'static)) -> Option<&'e (dyn Error + 'static)> {
+    match error.downcast_ref::<io::Error>() {
+        Some(wrapper) => Some(wrapper.get_ref()?),
+        None => (*error).source(),
     }
 }
 
-impl std::error::Error for Interrupt {}
-
-impl From<io::Error> for RequestFailure {
-    fn from(error: io::Error) -> Self {
-        let inner = error.get_ref();
-        if let Some(interrupt) = inner.and_then(|inner| inner.downcast_ref::<Interrupt>()) {
-            return match *interrupt {
-                Interrupt::Stop => Self::Stopped,
-                Interrupt::Idle(timeout) => Self::IdleTimeout(timeout),
-                Interrupt::Deadline(timeout) => Self::RequestTimeout(timeout),
-            };
-        }
-        if let Some(tls) = inner.and_then(|inner| inner.downcast_ref::<rustls::Error>()) {
+impl From<reqwest::Error> for RequestFailure {
+    fn from(error: reqwest::Error) -> Self {
+        // A URL can be a secret.
+        let error = error.without_url();
+        let causes = || std::iter::successors(Some(&error as &(dyn Error + 'static)), cause_of);
+        if let Some(tls) = causes().find_map(|cause| cause.downcast_ref::<rustls::Error>()) {
             return Self::Tls(tls.clone());
         }
-        if error.kind() == io::ErrorKind::UnexpectedEof { Self::Truncated } else { Self::Connection(error) }
+        let reason = causes().last().map(ToString::to_string).unwrap_or_default();
+        let kind = causes().filter_map(|cause| cause.downcast_ref::<io::Error>()).last().map(io::Error::kind);
+        match (causes().find_map(|cause| cause.downcast_ref::<hyper::Error>()), kind) {
+            _ if error.is_connect() && error.is_timeout() => Self::Connect(io::ErrorKind::TimedOut.into()),
+            // reqwest has no type for this error.
+            _ if causes().any(|cause| cause.to_string() == "dns error") => Self::Resolve(io::Error::other(reason)),
+            _ if error.is_connect() || error.is_builder() => Self::Connect(io::Error::other(reason)),
+            (Some(http), _) if http.is_incomplete_message() => Self::NoResponse,
+            (Some(http), _) if http.is_parse() => Self::InvalidHttp(reason),
+            (_, Some(io::ErrorKind::UnexpectedEof)) => Self::Truncated,
+            (_, Some(io::ErrorKind::InvalidData | io::ErrorKind::InvalidInput)) => Self::InvalidHttp(reason),
+            _ => Self::Connection(io::Error::other(reason)),
+        }
     }
 }
 
 impl RequestFailure {
     /// Returns whether a retry can succeed.
-    pub(crate) fn is_temporary(&self) -> bool {
+    pub fn is_temporary(&self) -> bool {
         match self {
             Self::Stopped | Self::TooLarge | Self::InvalidHttp(_) => false,
             Self::Tls(error) => !matches!(error, rustls::Error::InvalidCertificate(_)),
@@ -123,7 +126,7 @@ fn tls_reason(error: &rustls::Error) -> String {
             Certificate::NotValidYet | Certificate::NotValidYetContext { .. } => {
                 format!("the server's certificate is not valid yet ({error})")
             }
-            _ if is_ca_certificate(error) => "the server uses a CA certificate as its own (self-signed)".to_owned(),
+            _ if is_ca_certificate(error) => "the server's certificate is self-signed, and is not trusted".to_owned(),
             _ => format!("the server's certificate is invalid ({error})"),
         },
         rustls::Error::InvalidMessage(_) => format!("the server does not speak TLS ({error})"),
@@ -136,6 +139,6 @@ fn tls_reason(error: &rustls::Error) -> String {
 
 /// Returns whether the server presented a CA certificate as its server certificate. rustls has no variant for this
 /// error, so it is recognised by its text.
-pub(crate) fn is_ca_certificate(error: &rustls::Error) -> bool {
+pub fn is_ca_certificate(error: &rustls::Error) -> bool {
     error.to_string().contains("CaUsedAsEndEntity")
 }
