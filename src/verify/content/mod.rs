@@ -126,6 +126,7 @@ pub(crate) struct ContentCheck<'s> {
     probes: Option<Box<DecodedProbes>>,
 }
 
+#[expect(clippy::large_enum_variant, reason = "a box would cost an allocation for every ordinary member")]
 enum CheckState {
     /// No member is being checked.
     Idle,
