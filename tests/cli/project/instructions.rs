@@ -9,11 +9,11 @@ use veritar_testkit::gzip;
 use veritar_testkit::tarball::Tarball;
 
 /// The recorded cost of verifying an archive with one small file.
-const START: u64 = 24_000_000;
+const START: u64 = 25_300_000;
 /// The recorded cost of each further small file.
-const PER_FILE: u64 = 174_000;
+const PER_FILE: u64 = 191_000;
 /// The recorded cost of each further small gzip file.
-const PER_GZIP_FILE: u64 = 225_000;
+const PER_GZIP_FILE: u64 = 264_000;
 /// The recorded cost of each further row in an SQL dump.
 const PER_ROW: u64 = 5_200;
 
