@@ -13,7 +13,7 @@ use super::MAX_BODY_BYTES;
 /// The error of a request that got no usable response.
 #[derive(Debug)]
 pub struct RequestError {
-    /// What went wrong.
+    /// The reason for the failure.
     pub cause: RequestFailure,
     /// Whether the server may have received the request.
     pub was_sent: bool,

@@ -72,7 +72,7 @@ pub(crate) struct MemberResult {
     pub(crate) duplicity_changes: Option<Box<ChangeList>>,
     /// What the statements say, if the member is SQL inside any layers.
     pub(crate) sql: Option<SqlTraits>,
-    /// What an inner archive has of the required files.
+    /// The members of an inner archive that match the required patterns.
     pub(crate) required: Vec<InnerMatch>,
     /// Whether the member is a pointer of Git LFS.
     pub(crate) is_pointer: bool,

@@ -76,7 +76,7 @@ impl Gaps {
     }
 }
 
-/// What all inner archives of one file share.
+/// The options, secrets and work limit that all inner archives of one file share.
 pub(super) struct InnerArchives {
     pub(super) options: ReadOptions,
     secrets: KnownSecrets,

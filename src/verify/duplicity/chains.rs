@@ -40,7 +40,7 @@ pub(crate) struct OmittedFiles {
     pub(crate) known_volumes: Vec<(Vec<u8>, u64)>,
 }
 
-/// What an audit has found out about the rest of the directory.
+/// The results for the older chains of a directory.
 #[derive(Default)]
 pub(crate) struct OtherChains {
     pub(crate) runs: Vec<i64>,

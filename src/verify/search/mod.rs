@@ -30,7 +30,7 @@ pub(crate) use kind::{is_named_like_record, may_be_backup};
 pub struct FoundArchives {
     /// The backups, in the order of their names.
     pub paths: Vec<ArchivePath>,
-    /// Those of `paths` whose layers may hold something other than a backup.
+    /// The compressed or encrypted files in `paths` that may turn out not to be backups.
     unconfirmed: BTreeSet<ArchivePath>,
     /// The named directories that have only unconfirmed files, each with those files.
     unconfirmed_directories: Vec<(ArchivePath, BTreeSet<ArchivePath>)>,
