@@ -1,7 +1,7 @@
 //! Hashes the members that precede a checksum list, by reading the start of the archive again.
 //!
 //! Few archives have a list, so hashing their members in case one follows is mostly wasted. If nothing else needs the
-//! digests and the archive is a regular file, the first pass therefore only records the paths and sizes.
+//! digests and the archive is a regular file or in memory, the first pass therefore only records the paths and sizes.
 //!
 //! The second pass stops after the last such member, so it authenticates no layer. It relies on the first pass for
 //! that. Both read the same open file, whose size and times must be unchanged, and each member must have the same
@@ -13,10 +13,11 @@ use std::iter::Peekable;
 use std::ops::ControlFlow;
 use std::sync::Arc;
 
+use bytes::Bytes;
 use tracing::debug;
 use veritar_archive::{MemberAction, Sink, WorkerPool};
 use veritar_core::{Entry, KnownSecrets};
-use veritar_io::{Chunk, MappedFile, Source as _};
+use veritar_io::{Chunk, MappedFile, MemorySource, Source};
 use veritar_probe::{ArchiveFiles, EarlyFile};
 
 use crate::archive::Archive;
@@ -25,9 +26,15 @@ use crate::error::Error;
 use crate::options::ReadOptions;
 use crate::reader::{ArchiveReader, GzipDecoding};
 
+pub(crate) enum StoredBytes {
+    File(MappedFile),
+    /// A small inner archive.
+    Memory(Bytes),
+}
+
 /// An archive that can be read again.
 pub(crate) struct SecondPass {
-    pub(crate) file: MappedFile,
+    pub(crate) bytes: StoredBytes,
     /// The name of the archive in reports.
     pub(crate) name: String,
     pub(crate) file_name: Option<String>,
@@ -43,10 +50,13 @@ impl SecondPass {
         }
         debug!("{}: read again, because its checksum list needs the digests of earlier members", self.name);
         let input_error = |error| Error::Input { archive: self.name.clone(), error };
-        let source = self.file.another_reader().map_err(input_error)?;
+        let source: Box<dyn Source> = match &self.bytes {
+            StoredBytes::File(file) => Box::new(file.another_reader().map_err(input_error)?),
+            StoredBytes::Memory(bytes) => Box::new(MemorySource::new(bytes.clone())),
+        };
 
         let options = ReadOptions { archive_hashes: HashAlgorithms::NONE, progress: Arc::default(), ..options.clone() };
-        let archive = Archive::from_source(&self.name, Box::new(source)).with_file_name(self.file_name.as_deref());
+        let archive = Archive::from_source(&self.name, source).with_file_name(self.file_name.as_deref());
         let reader = ArchiveReader::open_for(archive, &options, &mut self.secrets, GzipDecoding::Parallel)?;
         let mut hasher = MemberHasher::new(HashAlgorithms::SHA256, WorkerPool::new(options.threads));
         if reader.has_mapped_members() {
@@ -56,7 +66,9 @@ impl SecondPass {
         let sink = EarlyFileHasher { files, hasher, wanted, waiting: VecDeque::new(), has_incomplete_file: false };
         let has_found_all = reader.walk(sink)?.into_unverified().finish()?;
 
-        self.file.check_unchanged().map_err(input_error)?;
+        if let StoredBytes::File(file) = &mut self.bytes {
+            file.check_unchanged().map_err(input_error)?;
+        }
         if !has_found_all {
             let message = "the file had other members when it was read a second time; verify it again";
             return Err(input_error(io::Error::other(message)));

@@ -26,7 +26,7 @@ use crate::outcome::{Outcome, Verdict};
 use crate::reader::{ArchiveReader, GzipDecoding};
 use crate::relaxed::RelaxedChecks;
 use crate::result::Verification;
-use crate::second_pass::SecondPass;
+use crate::second_pass::{SecondPass, StoredBytes};
 use crate::sidecars::add_members;
 use crate::survey::SurveyRequest;
 use crate::verifier::{Verified, Verifier};
@@ -139,7 +139,12 @@ fn read_without_sidecars(
     let name = archive.name().to_owned();
     let mut reader = ArchiveReader::open_for(archive, &options.read, secrets, GzipDecoding::Parallel)?;
     let second_pass = file.and_then(|file| {
-        Some(SecondPass { file, name, file_name: file_name.clone(), secrets: reader.offer_second_pass()? })
+        Some(SecondPass {
+            bytes: StoredBytes::File(file),
+            name,
+            file_name: file_name.clone(),
+            secrets: reader.offer_second_pass()?,
+        })
     });
     let mut read = read_opened(reader, options, secrets, manifest.as_ref(), survey, &named_paths, member_digests)?;
 
@@ -324,7 +329,7 @@ mod tests {
 
         let unnoticed = second_pass_after(|path, second_pass| {
             fs::write(path, tar_with_list("b", b"old")).unwrap();
-            second_pass.file = MappedFile::open(path).unwrap();
+            second_pass.bytes = StoredBytes::File(MappedFile::open(path).unwrap());
         });
         assert!(matches!(unnoticed, Err(Error::Input { .. })), "changed, although the times are the same");
     }

@@ -25,6 +25,11 @@ pub(super) trait MemberReader: Send + 'static {
 
     fn read(&self, source: Box<dyn Source>, secrets: &mut dyn SecretProvider) -> Self::Output;
 
+    /// Like [`Self::read`], for a member that is in memory.
+    fn read_collected(&self, content: Bytes, secrets: &mut dyn SecretProvider) -> Self::Output {
+        self.read(Box::new(MemorySource::new(content)), secrets)
+    }
+
     /// Returns the result for a member that could not be read.
     fn not_read(reason: &str) -> Self::Output;
 }
@@ -59,7 +64,7 @@ impl<R: MemberReader> Feed<R> {
 
     pub(super) fn finish(self, secrets: &mut MemberSecrets<'_>) -> R::Output {
         match self {
-            Self::Collecting(archive, content) => archive.read(Box::new(MemorySource::new(content)), secrets),
+            Self::Collecting(archive, content) => archive.read_collected(content.into(), secrets),
             Self::Streaming(stream) => stream.finish(secrets),
             Self::Failed(error) => R::not_read(&format!("failed to start a thread: {error}")),
         }

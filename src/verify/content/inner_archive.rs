@@ -11,7 +11,8 @@ use veritar_archive::{
 };
 use veritar_core::code::{self, OnError, Severity};
 use veritar_core::{
-    Area, Budget, ExpectedEncryption, Finding, KnownSecrets, Limits, SecretProvider, SkippedCheck, escaped_short,
+    Area, Budget, ExpectedEncryption, Finding, KnownSecrets, Limits, SecretProvider, SkippedCheck, base_name,
+    escaped_short,
 };
 use veritar_envelope::{Format, TrustPolicy};
 use veritar_history::document::Database;
@@ -29,6 +30,7 @@ use crate::error::Error;
 use crate::options::{Progress, ReadOptions, VerifyOptions};
 use crate::reader::{ArchiveReader, GzipDecoding};
 use crate::result::Verification;
+use crate::second_pass::{SecondPass, StoredBytes};
 use crate::settle::{ReadOutcome, is_about_trailing_data};
 use crate::severity_overrides::SeverityOverrides;
 use crate::survey::{InnerRequirements, RequiredPattern, SurveyRequest};
@@ -123,18 +125,31 @@ impl MemberReader for InnerArchive {
         not_read(reason)
     }
 
-    /// Verifies the member, whose bytes come from `source`.
     fn read(&self, source: Box<dyn Source>, secrets: &mut dyn SecretProvider) -> MemberResult {
-        let result = match self.kind {
-            // The member may be random data that only resembles a layer, which must not cause a request for a secret.
-            ContentKind::PossibleLayer => self.try_verify(source, &mut KnownSecrets::default()),
-            _ => self.try_verify(source, secrets),
-        };
-        result.unwrap_or_else(|error| not_read(&error.to_string()))
+        self.verify(source, None, secrets)
+    }
+
+    fn read_collected(&self, content: Bytes, secrets: &mut dyn SecretProvider) -> MemberResult {
+        self.verify(Box::new(MemorySource::new(content.clone())), Some(content), secrets)
     }
 }
 
 impl InnerArchive {
+    /// Verifies the member, whose bytes come from `source`. If they are also `collected`, they can be read again.
+    fn verify(
+        &self,
+        source: Box<dyn Source>,
+        collected: Option<Bytes>,
+        secrets: &mut dyn SecretProvider,
+    ) -> MemberResult {
+        let result = match self.kind {
+            // The member may be random data that only resembles a layer, which must not cause a request for a secret.
+            ContentKind::PossibleLayer => self.try_verify(source, collected, &mut KnownSecrets::default()),
+            _ => self.try_verify(source, collected, secrets),
+        };
+        result.unwrap_or_else(|error| not_read(&error.to_string()))
+    }
+
     pub(super) fn restore_time(&self) -> Option<i64> {
         self.options.base.read.effective_restore_time()
     }
@@ -182,7 +197,12 @@ impl InnerArchive {
         ArchiveReader::open_layers(Archive::of_member(source), &options, secrets, GzipDecoding::Sequential)
     }
 
-    fn try_verify(&self, source: Box<dyn Source>, secrets: &mut dyn SecretProvider) -> Result<MemberResult, Error> {
+    fn try_verify(
+        &self,
+        source: Box<dyn Source>,
+        collected: Option<Bytes>,
+        secrets: &mut dyn SecretProvider,
+    ) -> Result<MemberResult, Error> {
         let mut reader = self.open(source, secrets)?;
         let name = FileName::new(&self.path);
         let name = if reader.formats().is_empty() { name } else { name.inside_layers() };
@@ -195,7 +215,10 @@ impl InnerArchive {
         if is_container(kind) {
             reader.set_content_kind(name, kind);
             reader.fetch_zip_passwords(self.options.outer_encryption, secrets)?;
-            return self.verify_container(reader, kind, secrets);
+            // Deriving a key again would take longer than hashing the members.
+            let collected = if is_decrypted { None } else { collected };
+            let second_pass = collected.and_then(|content| self.second_pass(content, &mut reader));
+            return self.verify_container(reader, kind, second_pass, secrets);
         }
 
         if self.kind == ContentKind::PossibleLayer {
@@ -231,6 +254,15 @@ impl InnerArchive {
         Ok(with_layers(content, reader.close()?))
     }
 
+    fn second_pass(&self, content: Bytes, reader: &mut ArchiveReader) -> Option<SecondPass> {
+        Some(SecondPass {
+            secrets: reader.offer_second_pass()?,
+            bytes: StoredBytes::Memory(content),
+            name: "an inner archive".to_owned(),
+            file_name: Some(String::from_utf8_lossy(base_name(&self.path)).into_owned()),
+        })
+    }
+
     /// Whether the member is a compressed or encrypted archive. If such an archive has no members, it is treated like a
     /// file of 0 bytes with its name. A plain archive without members is common as the layer of an image.
     fn is_wrapped_archive(&self) -> bool {
@@ -255,6 +287,7 @@ impl InnerArchive {
         &self,
         reader: ArchiveReader,
         kind: ContentKind,
+        second_pass: Option<SecondPass>,
         secrets: &mut dyn SecretProvider,
     ) -> Result<MemberResult, Error> {
         let is_single_file = matches!(kind, ContentKind::File(_));
@@ -269,6 +302,10 @@ impl InnerArchive {
             ..SurveyRequest::default()
         };
         let mut read = read_opened(reader, options, secrets, None, survey, &[], MemberDigests::Discard)?;
+        let evaluator = read.verified.as_mut().and_then(|verified| verified.evaluator.as_mut());
+        if let (Some(second_pass), Some(evaluator)) = (second_pass, evaluator) {
+            second_pass.run_if_needed(evaluator.files(), &options.read)?;
+        }
         let survey = read.verified.as_ref().and_then(|verified| verified.survey.as_ref());
         let required = survey.map(|survey| survey.answer(&requirements)).unwrap_or_default();
         let is_encrypted = read.read_outcome.layers.iter().any(|layer| layer.encrypted)
