@@ -8,7 +8,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use veritar_history::document::{Jobs, Receipt, SeriesDecisions, SeriesId, is_generic_rule_set, last_without_baseline};
-use veritar_history::{Loss, SizeChange};
+use veritar_history::{Baseline, Loss, SizeChange};
 use veritar_verify::is_built_in_product;
 
 use super::chains::Chain;
@@ -181,7 +181,15 @@ impl<'a> WitnessConditions<'a> {
             && newer.baseline.as_ref().is_some_and(|own| !own.is_empty() && own.latest().sequence != newer.sequence);
         let was_compared = newer.was_compared();
         let newer = self.with_losses(newer);
-        was_compared && !lacks_own_census && was_compared_with(newer, old) && !self.is_unread(newer, old)
+        let may_miss_loss = lacks_own_census || self.is_unread(newer, old) || self.has_unwatched_databases(newer);
+        was_compared && was_compared_with(newer, old) && !may_miss_loss
+    }
+
+    /// Returns whether an earlier release has watched only some databases in the job of `backup`. The next backup then
+    /// reads the archives to find the losses that were missed.
+    fn has_unwatched_databases(&self, backup: &Receipt) -> bool {
+        let last = self.compared.iter().rfind(|last| last.job.is_none() || last.is_of_job(backup));
+        last.and_then(|last| last.baseline.as_ref()).is_some_and(Baseline::may_lack_databases)
     }
 
     /// Returns whether two archives of this series certainly hold the same host's data. The only doubtful case is a

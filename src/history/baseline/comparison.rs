@@ -68,6 +68,9 @@ pub struct Baseline {
     /// The archives of earlier releases that were read for the comparison, because their receipts have no baseline.
     #[serde(skip_serializing_if = "BTreeSet::is_empty")]
     pub read_archives: BTreeSet<String>,
+    /// Keeps the answer of [`Self::may_lack_databases`] when the items are forgotten.
+    #[serde(skip)]
+    had_sampled_databases: bool,
 }
 
 impl Baseline {
@@ -117,6 +120,11 @@ impl Baseline {
     }
 
     /// Whether an earlier release has left this baseline, and may have recorded only some of the databases.
+    pub fn may_lack_databases(&self) -> bool {
+        self.had_sampled_databases || self.may_lack_databases_of(&Census::default())
+    }
+
+    /// Like [`Self::may_lack_databases`], but also considers the number of databases in the next backup.
     pub fn may_lack_databases_of(&self, census: &Census) -> bool {
         let is_database = |item: &&Item| item.kind == ItemKind::Database;
         let known = self.items.values().map(|tracked| &tracked.item).filter(is_database).count();
@@ -202,6 +210,7 @@ impl Baseline {
 
     /// Keeps only the losses, to save memory. No census can be added afterwards.
     pub fn forget_items(&mut self) {
+        self.had_sampled_databases = self.may_lack_databases();
         self.items.clear();
         self.packed_items = None;
         for joined in &mut self.joined {

@@ -166,6 +166,11 @@ fn a_database_that_an_earlier_release_did_not_watch_keeps_its_last_copy() {
         );
     }
 
+    shell.ok("veritar prune b --keep-last 1");
     assert!(back_up(&[110])["baseline"]["losses"][0]["name"].as_str().unwrap().contains(&word(110)));
     shell.ok(&format!("tar -tf b/{} | grep {}", receipts[0]["archive"], word(110)));
+    shell.ok(&format!(
+        "veritar prune b --keep-last 1; test -e b/{}; test ! -e b/{}",
+        receipts[0]["archive"], receipts[1]["archive"]
+    ));
 }
