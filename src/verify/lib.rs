@@ -152,7 +152,7 @@ pub use repair::{
     errors_in_file, repair, write_salvaged_tar,
 };
 pub use result::{Contents, Verification};
-pub use search::{Exclusions, FoundArchives, HOLD_SUFFIX, has_archive_suffix};
+pub use search::{Exclusions, FileKinds, FoundArchives, HOLD_SUFFIX, has_archive_suffix};
 pub use settle::{ReadOutcome, Settled, Unsettled};
 pub use severity_overrides::{SeverityLocked, SeverityOverrides};
 pub use similar_paths::SimilarPaths;

@@ -18,6 +18,7 @@
 mod catalog;
 mod decay;
 mod encoding;
+mod file_kinds;
 mod gone;
 mod history;
 mod inputs;

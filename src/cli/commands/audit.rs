@@ -69,7 +69,11 @@ pub(crate) fn run(args: &AuditArgs, given: &TypedOptions) -> Result<Exit, CliErr
         }
     }
 
-    let mut collection = BackupCollection::new(&args.paths, found.at(&args.paths), auditing);
+    let found = match &results {
+        Some(results) => results.search(found, &args.paths),
+        None => found.at(&args.paths),
+    };
+    let mut collection = BackupCollection::new(&args.paths, found, auditing);
     let found = collection.found();
     search::report_excluded(found, &args.reading.effort);
     let inputs = Inputs::of_audit(args, &found.paths);

@@ -285,7 +285,7 @@ pub(crate) fn run_partition(
         // The search is repeated until it finds nothing new. A backup may finish while this run verifies archives, and
         // the other runs may have ended before it appeared.
         results.refresh();
-        found = found.at(&args.paths);
+        found = results.search(found, &args.paths);
         let paths = std::mem::take(&mut found.paths).into_iter();
         let new = paths.filter(|path| !is_json(path) && seen.insert(path.clone()));
         let new: Vec<_> = new.map(|path| (path.bytes().unwrap_or_default(), path)).collect();

@@ -22,7 +22,7 @@ pub const HOLD_SUFFIX: &str = ".hold";
 const WRAPPED_HEAD_BYTES: u64 = 1 << 20;
 
 /// The role of a file in a directory.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+#[derive(Debug, Clone, Copy, PartialEq, Eq, serde::Serialize, serde::Deserialize)]
 pub(crate) enum FileKind {
     /// A backup, intact or not.
     Backup,

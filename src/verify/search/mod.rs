@@ -6,6 +6,7 @@
 
 mod exclusions;
 mod kind;
+mod known_kinds;
 
 use std::collections::BTreeSet;
 use std::io;
@@ -21,9 +22,11 @@ use crate::records;
 use crate::split::SplitArchive;
 
 pub use exclusions::Exclusions;
-use kind::{FileKind, OtherLayers, kind_by_content, kind_by_name};
+use kind::{FileKind, OtherLayers, kind_by_name};
 pub use kind::{HOLD_SUFFIX, has_archive_suffix};
 pub(crate) use kind::{is_named_like_record, may_be_backup};
+pub use known_kinds::FileKinds;
+use known_kinds::KnownKinds;
 
 /// The result of a search for backups, and the state that is needed to continue it.
 #[derive(Default)]
@@ -56,8 +59,7 @@ pub struct FoundArchives {
     own_rules: Vec<Arc<RuleSet>>,
     /// The device and inode numbers of the directories that were searched.
     visited_directories: BTreeSet<(u64, u64)>,
-    /// The objects in a store that were read and are not archives. A later search need not read them again.
-    non_archives: BTreeSet<ArchivePath>,
+    kinds: KnownKinds,
     /// The later parts of the split archives in `paths`, until the search has passed them.
     later_parts: BTreeSet<String>,
 }
@@ -93,6 +95,18 @@ impl FoundArchives {
         Self { other_layers: OtherLayers::Checked, ..self }
     }
 
+    /// Uses the [roles](Self::changed_kinds) that an earlier run has found.
+    #[must_use]
+    pub fn knowing(mut self, kinds: FileKinds) -> Self {
+        self.kinds.earlier = kinds;
+        self
+    }
+
+    /// Returns the roles of the files whose names did not decide, unless the earlier run has found the same ones.
+    pub fn changed_kinds(&self) -> Option<&FileKinds> {
+        (self.kinds.current != self.kinds.earlier).then_some(&self.kinds.current)
+    }
+
     /// Whether only reading one of the `paths` shows if it is a backup.
     pub fn is_unconfirmed(&self, path: &ArchivePath) -> bool {
         self.unconfirmed.contains(path)
@@ -115,12 +129,12 @@ impl FoundArchives {
 
     /// Searches `paths`, replacing the results of any earlier search.
     ///
-    /// A directory is searched recursively, in the order of the names. Any other path is taken as an archive. Objects
-    /// that an earlier search found not to be archives are only read again if they have changed.
+    /// A directory is searched recursively, in the order of the names. Any other path is taken as an archive. Files
+    /// that an earlier search has read are only read again if they have changed.
     pub fn at(self, paths: &[ArchivePath]) -> Self {
-        let Self { non_archives, exclusions, used_patterns, is_strict, own_rules, other_layers, .. } = self;
+        let Self { kinds, exclusions, used_patterns, is_strict, own_rules, other_layers, .. } = self;
         let mut found =
-            Self { non_archives, exclusions, used_patterns, is_strict, own_rules, other_layers, ..Self::default() };
+            Self { kinds, exclusions, used_patterns, is_strict, own_rules, other_layers, ..Self::default() };
         for path in without_later_parts(paths) {
             match path.file().map(std::fs::metadata) {
                 Some(Err(error)) => found.errors.push((path.clone(), error)),
@@ -374,18 +388,11 @@ impl FoundArchives {
         Ok(kind)
     }
 
-    /// Decides the role of a file, and remembers the objects that are not archives.
+    /// Decides the role of a file.
     fn kind_of(&mut self, path: &ArchivePath, other_layers: OtherLayers) -> io::Result<FileKind> {
         match kind_by_name(path) {
             Some(kind) => Ok(kind),
-            None if self.non_archives.contains(path) => Ok(FileKind::Other),
-            None => {
-                let kind = kind_by_content(path, other_layers)?;
-                if kind == FileKind::Other && path.file().is_none() {
-                    self.non_archives.insert(path.clone());
-                }
-                Ok(kind)
-            }
+            None => self.kinds.kind_of(path, other_layers),
         }
     }
 }

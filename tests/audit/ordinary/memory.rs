@@ -193,3 +193,22 @@ fn a_known_loss_survives_copies_and_damaged_results() {
         assert_eq!(audit(&shell, 1, &format!("{directory} --results r")).0, expected, "{mishap}");
     }
 }
+
+#[test]
+fn a_second_audit_opens_only_the_files_that_have_changed() {
+    if !support::program("strace") {
+        return;
+    }
+    let shell = Shell::new(
+        "mkdir b; seq 999 | tee rows b/notes b/script.sql | gzip > b/rows.csv.gz; tar -cf b/site rows; tar -czf b/wiki.tgz rows",
+    );
+    let opened = || {
+        shell.ok(r#"strace -f -qq -z -e trace=open,openat -o calls veritar audit b --results r > report
+            sed -n 's|.*["/]b/\([^"]*\)".*|\1|p' calls | sort -u | xargs"#)
+    };
+    assert_eq!(opened(), "notes rows.csv.gz script.sql site wiki.tgz\n");
+    assert_eq!(opened(), "\n");
+
+    shell.ok("cp -p b/notes before; head -c $(stat -c %s before) b/site > b/notes; touch -r before b/notes");
+    shell.fails("veritar audit b --results r >&2", 1, &["notes"]);
+}
