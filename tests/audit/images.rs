@@ -208,6 +208,16 @@ fn images_deleted_between_the_backups_are_named() {
     let message = format!("{IMAGES} lacks 2 blobs: library/hello:1 ({})", short(&hello.config));
     let deleted = format!("error audit/images-deleted images were deleted between the backups: {message}");
     assert_eq!(compared(&metadata, IMAGES, &storage), [deleted]);
+
+    let shell = support::shell::Shell::new("mkdir b");
+    shell.write(&format!("b/{METADATA}"), &pack(&metadata));
+    shell.write(&format!("b/{IMAGES}"), &pack(&storage));
+    let mail = |option: &str| shell.run(&format!("veritar audit b -q --parts dtr,images --at 2026-11-22 {option}")).1;
+    let advice = mail("").split('`').find(|text| text.starts_with("--accept-loss")).unwrap().to_owned();
+    assert!(!mail(&advice).contains("audit/images-deleted"));
+    shell.ok("for file in b/*; do cp $file ${file/11-20/11-21}; done");
+    assert!(mail(&advice).contains("audit/images-deleted"));
+
     // As long as there is garbage, it was not collected.
     add_blob(&mut storage, garbage, b"garbage");
     let lost = format!("error audit/images-incomplete blobs of images are missing: {message}");

@@ -163,6 +163,41 @@ fn a_retired_job_does_not_retire_another() {
 }
 
 #[test]
+fn a_warning_of_a_run_is_accepted_while_it_lasts() {
+    let shell = Shell::new("mkdir b");
+    let back_up = |job: &str, script: &str| {
+        shell.ok(&format!(
+            "sleep 1; veritar backup command --name {job} --to b --unencrypted --suffix csv -- sh -c '{script}'"
+        ));
+    };
+    let mut options = String::new();
+    for job in ["shop", "wiki", "shop"] {
+        back_up(job, "seq -f %g,a 1000");
+        back_up(job, "(seq -f %g,a 990; sleep 2) &");
+        let mail = shell.ok(&format!("veritar audit b -q {options}"));
+        assert!(mail.contains("audit/unchecked-writer"), "{job}: {mail}");
+        options += &format!(" {}", mail.split('`').find(|text| text.starts_with("--accept-loss")).unwrap());
+        assert_eq!(shell.ok(&format!("veritar audit b -q {options} 2>&1")), "");
+    }
+}
+
+#[test]
+fn a_severity_is_lowered_only_in_the_table_of_its_series() {
+    let site = Site::new(DRAFT);
+    // Too many members have this warning to accept it for each.
+    site.run(
+        r"printf -- '--\n-- PostgreSQL database dump\n--\nCOPY public.a (id) FROM stdin;\n1\n\\.\n--\n-- PostgreSQL database dump complete\n--\n\n' |
+        tee {shop,wiki}/{a..z}.sql; nights 1",
+    );
+    let advice = site.advice("shop", "dump/no-definitions");
+    let key = advice.split('`').find(|text| text.starts_with("severity.")).unwrap();
+    site.run(&format!("sed -i '/series.shop/a {key}' c.toml"));
+
+    let mail = site.shell.ok(&format!("{} -q", site.command()));
+    assert!(mail.contains("[dump/no-definitions] wiki") && !mail.contains("shop"), "{mail}");
+}
+
+#[test]
 fn a_second_draft_can_be_appended() {
     let site = Site::new(&format!(
         "{DRAFT}; for file in b/shop*; do cp -p $file ${{file/shop/shop-test}}; done; nights() {{ :; }}; {DRAFT}; {DRAFT}"

@@ -107,6 +107,27 @@ fn the_increments_of_tar_newer_are_never_ready_alone() {
 }
 
 #[test]
+fn advice_about_levels_covers_only_its_series() {
+    for (first, option) in [("true", "--full"), ("pack 0 $s-$(on 0).tgz site", "--incremental")] {
+        let shell = site();
+        shell.ok(&format!(
+            "{JOB} for s in mail www; do {first}; done
+             for n in 1 2 3; do work $n; for s in mail www; do newer $n $s-$(on $n).tgz $((n - 1)); done; done"
+        ));
+        let are_ready = |options: &str| {
+            let (_, report) = json_of(&shell, &command(3, options));
+            [0, 1].map(|series| report["series"][series]["verdict"] == "ready")
+        };
+        let mail = shell.run(&command(3, "-q")).1;
+        let advice = mail.split('`').find(|text| text.starts_with(option) && text.contains("mail")).unwrap();
+        assert_eq!((are_ready(""), are_ready(advice)), ([false, false], [true, false]), "{advice}");
+
+        shell.ok("rm $(ls b/mail* | head -1)");
+        assert_eq!(are_ready(advice), [false, false], "{advice} without the full backup");
+    }
+}
+
+#[test]
 fn the_size_of_an_increment_never_becomes_usual() {
     let shell = site();
     let job = "work $n; seq 9000 > site/disk/a/new$n; pack $n www-$(on $n).tgz site/disk/a/new$n";
