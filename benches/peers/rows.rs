@@ -74,6 +74,9 @@ pub(crate) const ROWS: &[Row] = &[
     row("quiet-gpg", Input::Gpg, Work::UsualCheck("--quiet")),
     row("quiet-gpg-plain", Input::PartialLengths, Work::UsualCheck("--quiet")),
     row("quiet-ucp", Input::Ucp, Work::UsualCheck("--quiet")),
+    row("quiet-dtr", Input::Dtr, Work::UsualCheck("--quiet")),
+    row("quiet-registry", Input::Registry, Work::UsualCheck("--quiet")),
+    row("quiet-usr", Input::Usr, Work::UsualCheck("--quiet")),
     row("quiet-system", Input::Files(Tree::System), Work::UsualCheck("--quiet")),
     row("quiet-enc", Input::OpenSsl, Work::UsualCheck("--quiet")),
     row("full-plain", Input::Large, Work::UsualCheck("--format=json")),
@@ -82,6 +85,8 @@ pub(crate) const ROWS: &[Row] = &[
     row("full-zst", Input::Zstd, Work::UsualCheck("--format=json")),
     row("full-gpg", Input::Gpg, Work::UsualCheck("--format=json")),
     row("full-gpg-plain", Input::PartialLengths, Work::UsualCheck("--format=json")),
+    row("full-ucp", Input::Ucp, Work::UsualCheck("--format=json")),
+    row("full-dtr", Input::Dtr, Work::UsualCheck("--format=json")),
     row("full-enc", Input::OpenSsl, Work::UsualCheck("--format=json")),
     row("backup-files", Input::SystemTree, Work::BackUpFiles),
     row("json", Input::Files(Tree::Json), Work::Defaults),
@@ -200,6 +205,7 @@ fn usual_checks(store: &Store, input: Input) -> Vec<Job<'_>> {
     let listed = |first: &[&str]| Job::new(store).pipe(first).pipe(&["tar", "-t"]);
     match input {
         Input::Gzip => vec![Job::new(store).pipe(&["tar", "-tzf", file]), listed(&["igzip", "-dc", file])],
+        Input::Dtr | Input::Registry => vec![Job::new(store).pipe(&["tar", "-tzf", file])],
         Input::Zstd => vec![listed(&["zstd", "-dc", file])],
         Input::OpenSsl => vec![Job::new(store).pipe(&decrypt(input)).pipe(&["tar", "-tz"])],
         _ if input.is_encrypted() => vec![listed(&decrypt(input))],

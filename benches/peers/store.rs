@@ -4,8 +4,10 @@ use std::error::Error;
 use std::fs::File;
 use std::io::{BufWriter, Write};
 use std::path::{Path, PathBuf};
+use std::process::Command;
 
 use sha2::{Digest as _, Sha256};
+use veritar_testkit::products::large_registry::{self, LargeRegistry};
 
 use crate::archive;
 use crate::dumps::Dump;
@@ -19,6 +21,9 @@ use crate::wrap::{self, Gpg, Wrapper};
 /// gpg derives keys from as many octets as it can hash in 0.1 seconds, up to this maximum, which fast processors reach.
 const MAX_OCTETS: u32 = 65_011_712;
 
+/// A tar that is only needed until it is compressed.
+const UNWRAPPED: &str = "unwrapped.tar";
+
 /// The sizes of the archives.
 #[derive(Debug, Clone, Copy)]
 pub(crate) struct Scale {
@@ -27,6 +32,8 @@ pub(crate) struct Scale {
     many: u64,
     database_bytes: usize,
     dump_rows: u64,
+    tags: usize,
+    usr: &'static [&'static str],
     /// See [`Gpg`].
     octets: u32,
     /// SHA-256 of `large.tar` and `many.tar`. If they change, all archives are generated again.
@@ -39,6 +46,8 @@ pub(crate) const FULL: Scale = Scale {
     many: 200_000,
     database_bytes: 6 << 20,
     dump_rows: 3_000_000,
+    tags: 20_000,
+    usr: &["share", "include"],
     octets: MAX_OCTETS,
     digests: [
         "ffc6654e2212fc5e206b04cf34c084954c039450d32b841accada5f83e2e070c",
@@ -52,6 +61,8 @@ pub(crate) const TINY: Scale = Scale {
     many: 300,
     database_bytes: 100 << 10,
     dump_rows: 1_000,
+    tags: 30,
+    usr: &["include/stdio.h"],
     octets: 1 << 20,
     digests: [
         "b0c27bb6c0dc60f68ce5cf078a12537b7574d938e1ec0fec63f2ec6fbd2f31b7",
@@ -85,6 +96,12 @@ pub(crate) enum Input {
     OpenSsl,
     /// A UCP backup, encrypted by gpg with its default options.
     Ucp,
+    /// The metadata of DTR, compressed by gzip.
+    Dtr,
+    /// Registry storage with tiny blobs, compressed by gzip.
+    Registry,
+    /// The directories `/usr/share` and `/usr/include` of this machine.
+    Usr,
     /// A folder with registry storage; the blobs are the members of `large.tar`.
     Storage,
     /// A folder with the members of `system.tar`.
@@ -112,6 +129,9 @@ impl Input {
             Self::ZipPassword => "large-password.zip",
             Self::OpenSsl => "large.tar.gz.enc",
             Self::Ucp => "ucp.tar.gpg",
+            Self::Dtr => "dtr.tar.gz",
+            Self::Registry => "registry.tar.gz",
+            Self::Usr => "usr.tar",
             Self::Storage => "storage",
             Self::SystemTree => "system",
             Self::Files(Tree::Json) => "json.tar",
@@ -130,11 +150,12 @@ impl Input {
             Self::Large
             | Self::Many
             | Self::GoLengths
+            | Self::Usr
             | Self::Storage
             | Self::SystemTree
             | Self::Files(_)
             | Self::Sql(_) => None,
-            Self::Gzip => Some(Wrapper::Gzip),
+            Self::Gzip | Self::Dtr | Self::Registry => Some(Wrapper::Gzip),
             Self::Zstd => Some(Wrapper::Zstd),
             Self::Xz => Some(Wrapper::Xz),
             Self::Age => Some(Wrapper::Age),
@@ -149,7 +170,7 @@ impl Input {
 
     /// Whether the archive has the members of `large.tar`.
     pub(crate) fn is_large(self) -> bool {
-        !matches!(self, Self::Many | Self::Ucp | Self::Storage | Self::SystemTree | Self::Files(_) | Self::Sql(_))
+        self.file().starts_with("large")
     }
 
     pub(crate) fn is_encrypted(self) -> bool {
@@ -209,7 +230,15 @@ impl Store {
             return Ok(());
         }
         match input {
-            Input::Large | Input::Many | Input::Storage | Input::Files(_) | Input::Sql(_) => {}
+            Input::Large | Input::Many | Input::Storage | Input::Usr | Input::Files(_) | Input::Sql(_) => {}
+            Input::Dtr => {
+                let registry = LargeRegistry::new(self.scale.tags);
+                large_registry::write(registry.metadata(), File::create(self.folder.join(UNWRAPPED))?)?;
+            }
+            Input::Registry => {
+                let registry = LargeRegistry::new(self.scale.tags / 2);
+                large_registry::write(registry.storage(), File::create(self.folder.join(UNWRAPPED))?)?;
+            }
             Input::SystemTree => self.make(Input::Files(Tree::System))?,
             Input::OpenSsl => self.make(Input::Gzip)?,
             Input::GoLengths => self.make(Input::OneLength)?,
@@ -224,6 +253,14 @@ impl Store {
         let to = self.folder.join(&part);
         match (input, input.wrapper(self.scale.octets)) {
             (Input::Ucp, Some(wrapper)) => wrapper.wrap(&self.folder, ucp::PLAIN, &part)?,
+            (Input::Dtr | Input::Registry, Some(wrapper)) => wrapper.wrap(&self.folder, UNWRAPPED, &part)?,
+            (Input::Usr, _) => {
+                let packed =
+                    Command::new("tar").arg("-cf").arg(&to).args(["-C", "/usr"]).args(self.scale.usr).status()?;
+                if !packed.success() {
+                    return Err("tar failed to pack the directories in /usr".into());
+                }
+            }
             (Input::OpenSsl, Some(wrapper)) => wrapper.wrap(&self.folder, Input::Gzip.file(), &part)?,
             (_, Some(wrapper)) => wrapper.wrap(&self.folder, Input::Large.file(), &part)?,
             (Input::GoLengths, _) => framing::reframe(&self.folder.join(Input::OneLength.file()), &to)?,

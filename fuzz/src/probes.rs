@@ -144,7 +144,7 @@ pub(crate) fn probe_registry(data: &[u8]) {
         let mut graph = ReferenceGraph::new(&Limits::default());
         for evidence in order.flat_map(|result| &result.evidence) {
             if let Evidence::Definition(definition) = evidence {
-                graph.define(b"member", definition, false);
+                graph.define(definition, false);
             }
             if let Evidence::Reference(reference) = evidence {
                 graph.refer(b"member", reference);

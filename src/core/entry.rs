@@ -187,20 +187,45 @@ pub fn normalized(path: &[u8]) -> Cow<'_, [u8]> {
     Cow::Owned(parts.join(&b'/'))
 }
 
-/// Whether no component of a path is empty or `.`. The loop has no branches, so that it is vectorised.
+/// Whether no component of a path is empty or `.`.
 fn is_normalized(path: &[u8]) -> bool {
-    let mut has_inner_fault = 0_u8;
-    let (seconds, thirds) = (path.get(1..).unwrap_or_default(), path.get(2..).unwrap_or_default());
-    for ((first, second), third) in path.iter().zip(seconds).zip(thirds) {
+    /// A vector register holds this many bytes. Overlapping blocks of fixed size leave no rest for a slow loop.
+    const STEP: usize = 16;
+    const BLOCK: usize = STEP + 2;
+
+    let has_fault = match path.last_chunk::<BLOCK>() {
+        Some(last) => {
+            has_inner_fault(last) || path.array_windows::<BLOCK>().step_by(STEP).any(|block| has_inner_fault(block))
+        }
+        None => has_inner_fault(path),
+    };
+    !has_fault && !matches!(path, [b'.'] | [b'/', ..] | [b'.', b'/', ..] | [.., b'/'] | [.., b'/', b'.'])
+}
+
+/// Whether `//` or `/./` begins before the last two bytes. The loop has no branches, so that it is vectorised.
+#[inline]
+fn has_inner_fault(bytes: &[u8]) -> bool {
+    let mut faults = 0_u8;
+    let (seconds, thirds) = (bytes.get(1..).unwrap_or_default(), bytes.get(2..).unwrap_or_default());
+    for ((first, second), third) in bytes.iter().zip(seconds).zip(thirds) {
         let is_dot = u8::from(*second == b'.') & u8::from(*third == b'/');
-        has_inner_fault |= u8::from(*first == b'/') & (u8::from(*second == b'/') | is_dot);
+        faults |= u8::from(*first == b'/') & (u8::from(*second == b'/') | is_dot);
     }
-    has_inner_fault == 0 && !matches!(path, [b'.'] | [b'/', ..] | [b'.', b'/', ..] | [.., b'/'] | [.., b'/', b'.'])
+    faults != 0
 }
 
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn a_needless_component_is_removed_at_any_position() {
+        for (before, after) in (1..40).flat_map(|before| (1..40).map(move |after| (before, after))) {
+            let path = |separator: &str| ["a".repeat(before), "b".repeat(after)].join(separator).into_bytes();
+            assert_eq!(normalized(&path("//")), path("/"));
+            assert_eq!(normalized(&path("/./")), path("/"));
+        }
+    }
 
     #[test]
     fn normalizes_spellings_of_a_path() {

@@ -10,6 +10,7 @@
 
 use std::collections::VecDeque;
 use std::hash::{BuildHasher as _, Hash, Hasher as _, RandomState};
+use std::sync::LazyLock;
 
 /// The minimum number of slots by which the table grows.
 const MIN_ADDED_SLOTS: usize = 64;
@@ -19,7 +20,7 @@ const MAX_SMALL_SLOTS: usize = 1 << 19;
 /// needed.
 const SPARE_SLOTS: usize = 64;
 
-/// The hash of a key, valid for one [`HashIndex`].
+/// The hash of a key, valid for one process.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
 pub struct KeyHash {
     /// The 64 bits by which hashes are sorted. Zero marks an empty slot. They are stored as bytes, because the
@@ -29,6 +30,19 @@ pub struct KeyHash {
 }
 
 impl KeyHash {
+    /// Hashes a key.
+    pub fn of(key: impl Hash) -> Self {
+        static SEED: LazyLock<RandomState> = LazyLock::new(RandomState::new);
+
+        let mut hasher = SEED.build_hasher();
+        key.hash(&mut hasher);
+        let high = hasher.finish();
+        // One more byte of input gives an independent hash, without a second pass over the key.
+        hasher.write_u8(0);
+        let [first_byte, second_byte, ..] = hasher.finish().to_ne_bytes();
+        Self { high: high.max(1).to_ne_bytes(), low: [first_byte, second_byte] }
+    }
+
     fn sort_key(self) -> u64 {
         u64::from_ne_bytes(self.high)
     }
@@ -49,7 +63,6 @@ impl<T> Slot<T> {
 /// Maps the hashes of keys to small values. A value should consist of bytes, so that it needs no alignment.
 #[derive(Debug, Default)]
 pub struct HashIndex<T> {
-    seed: RandomState,
     slots: Vec<Slot<T>>,
     /// The number of slots without the spare ones.
     home_slot_count: usize,
@@ -70,17 +83,6 @@ impl<T: Copy + Default> HashIndex<T> {
     /// Returns the memory that the table has allocated, in bytes.
     pub fn held_bytes(&self) -> usize {
         self.slots.capacity().saturating_mul(size_of::<Slot<T>>())
-    }
-
-    /// Hashes a key for use with [`Self::get`] and [`Self::insert`].
-    pub fn hash(&self, key: impl Hash) -> KeyHash {
-        let mut hasher = self.seed.build_hasher();
-        key.hash(&mut hasher);
-        let high = hasher.finish();
-        // One more byte of input gives an independent hash, without a second pass over the key.
-        hasher.write_u8(0);
-        let [first_byte, second_byte, ..] = hasher.finish().to_ne_bytes();
-        KeyHash { high: high.max(1).to_ne_bytes(), low: [first_byte, second_byte] }
     }
 
     /// Returns the value of the key with this hash.
@@ -168,13 +170,13 @@ mod tests {
         for number in 0..200_000_u32 {
             // Some keys are repeated.
             let (key, value) = (number % 7 * number, (number % 251) as u8);
-            let hash = index.hash(key);
+            let hash = KeyHash::of(key);
             assert_eq!(index.get(hash), map.get(&key).copied());
             assert_eq!(index.insert(hash, value), map.insert(key, value));
         }
         assert_eq!(index.len(), map.len());
-        assert!(map.iter().all(|(key, value)| index.get(index.hash(key)) == Some(*value)));
-        assert_eq!(index.get(index.hash(u32::MAX)), None);
+        assert!(map.iter().all(|(key, value)| index.get(KeyHash::of(key)) == Some(*value)));
+        assert_eq!(index.get(KeyHash::of(u32::MAX)), None);
     }
 
     /// The hashes lie at both ends of the range. At the upper end, they are displaced beyond the last slot.
@@ -196,7 +198,7 @@ mod tests {
     fn a_key_takes_little_memory() {
         let mut index = HashIndex::<u8>::default();
         for number in 0..MAX_SMALL_SLOTS * 3 / 2 {
-            index.insert(index.hash(number), 0);
+            index.insert(KeyHash::of(number), 0);
             let (bytes, per_key) = (index.held_bytes(), if number < MAX_SMALL_SLOTS { 24 } else { 16 });
             assert!(number < 10_000 || bytes < number * per_key, "{bytes} bytes for {number} keys");
         }

@@ -47,6 +47,16 @@ impl ContentBuffer {
         }
     }
 
+    /// Returns the content so far, which is empty after the limit was exceeded.
+    pub fn as_bytes(&self) -> &[u8] {
+        &self.bytes
+    }
+
+    /// Drops the content. Its memory is overwritten by the next content, or zeroed when it is released.
+    pub fn clear(&mut self) {
+        self.bytes.clear();
+    }
+
     /// Returns the whole content.
     ///
     /// # Errors

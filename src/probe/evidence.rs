@@ -9,6 +9,7 @@
 use std::borrow::Cow;
 use std::sync::Arc;
 
+use veritar_core::KeyHash;
 use veritar_core::code::{self, Code, Severity};
 
 use crate::checksums::{ChecksumList, FileTable};
@@ -118,10 +119,17 @@ pub struct Definition {
     /// Whether the name may belong to an image manifest. If `scope` is also set, the name is linked into the scope only
     /// for references that have [`Reference::must_be_manifest`].
     pub is_manifest: bool,
-    /// Whether the name must be unique.
-    pub is_unique: bool,
     /// If the member is a full backup, the number of the last change that it contains. See [`Reference::needed_after`].
     pub full_up_to: Option<u64>,
+}
+
+/// A value that no other member of the same directory may have.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct UniqueValue {
+    /// Describes the value in messages. The value itself may be a secret.
+    pub name: Arc<str>,
+    /// The hash of the directory, the name and the value.
+    pub hash: KeyHash,
 }
 
 /// Requires that a name is defined.

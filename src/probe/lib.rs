@@ -92,6 +92,7 @@ pub use content_buffer::ContentBuffer;
 pub use content_results::{CheckedContent, ContentResults, FaultyMember};
 pub use duplicity::{BackupTime as DuplicityTime, FileRole as DuplicityRole, SetFile as DuplicityFile};
 pub use evidence::{ComparedFault, Evidence, MemberEvidence};
+pub use json::RowProbe;
 pub use kind::{DecodedContent, DigestScope, Probe, ProbeInput, ProbeKind, ProbeSettings};
 pub use own_digest::with_own_digest;
 pub use pki::{Certificate, check_directories, check_issued};

@@ -32,6 +32,7 @@ use crate::vendor_check::{VendorCheck, VendorResult};
 impl RuleEvaluator {
     /// Selects the rule sets that apply, and returns their findings together with those of the extraction check.
     pub fn finish(mut self, facts: &ArchiveFacts) -> Evaluation {
+        self.end_similar_files();
         self.choose_top_or_parent();
         let files = self.add_archive_files(facts);
         if let Some(contents) = &mut self.contents {
@@ -70,7 +71,7 @@ impl RuleEvaluator {
             roots: &mut self.roots,
         };
         let in_use: Vec<ActiveSet> = in_use.into_iter().filter_map(|applied| conclusion.activate(applied)).collect();
-        for group in self.extraction.finish(self.depth) {
+        for group in self.extraction.finish().finish(self.depth) {
             add_extraction_findings(group, &in_use, &mut findings);
         }
 

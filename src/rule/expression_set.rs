@@ -1,88 +1,189 @@
 //! Matches the regular expressions of all rule sets against a path in one pass. Most paths match none.
+//!
+//! Finding the groups of a match is slow. It is done once for all rules with the same expression, and not at all if the
+//! path differs from the previous one only in bytes that the expression cannot tell apart, as numbered rows do.
 
-use regex::bytes::{RegexSet, RegexSetBuilder};
+use regex::bytes::CaptureLocations;
+use regex_automata::meta::{Cache, Regex};
+use regex_automata::nfa::thompson::{NFA, WhichCaptures};
+use regex_automata::util::alphabet::ByteClasses;
+use regex_automata::util::syntax;
+use regex_automata::{Input, MatchKind, PatternID, PatternSet};
 
+use crate::kind::Expression;
+use crate::matcher::shared_bytes;
 use crate::outline::PathRules;
 
 /// The memory limit for the combined expressions.
 const MAX_BYTES: usize = 16 << 20;
 
+/// The classes of bytes are computed after this many searches, which take about as long.
+const SEARCHES_BEFORE_CLASSES: u64 = 50;
+
 /// The expressions of several rule sets.
 pub(crate) struct ExpressionSet {
     /// All expressions as one automaton, or `None` if they are too large to be combined.
-    combined: Option<RegexSet>,
-    /// For each distinct expression, the rules that use it: the index of the rule set, and that of the rule.
-    uses: Vec<Vec<(usize, usize)>>,
+    combined: Option<(Regex, Box<Cache>)>,
+    matching: PatternSet,
+    expressions: Vec<SharedExpression>,
+    /// The number of the current path.
+    number: u64,
+}
+
+/// An expression with the rules that have it, and its last result.
+#[derive(Default)]
+pub(crate) struct SharedExpression {
+    /// The indexes of each rule set and of its rule.
+    pub(crate) uses: Vec<(usize, usize)>,
+    path: Vec<u8>,
+    /// The groups in `path`, if it has matched.
+    pub(crate) groups: Option<CaptureLocations>,
+    /// The number of the last path for which the expression was a candidate, and whether it was one for the path before.
+    number: u64,
+    follows_last_path: bool,
+    searches: u64,
+    classes: Option<Box<ByteClasses>>,
+}
+
+fn byte_syntax() -> syntax::Config {
+    syntax::Config::new().unicode(false).utf8(false)
 }
 
 impl ExpressionSet {
     pub(crate) fn new(sets: &[PathRules]) -> Self {
         let mut texts: Vec<&str> = Vec::new();
-        let mut uses: Vec<Vec<(usize, usize)>> = Vec::new();
+        let mut expressions: Vec<SharedExpression> = Vec::new();
         for (set_index, set) in sets.iter().enumerate() {
             for (rule, text) in &set.expressions {
-                // Sets that extend the same file share its expressions.
-                match texts.iter().zip(&mut uses).find(|(known, _)| **known == text.as_str()) {
-                    Some((_, rules)) => rules.push((set_index, *rule)),
-                    None => {
-                        texts.push(text);
-                        uses.push(vec![(set_index, *rule)]);
-                    }
-                }
+                let position = texts.iter().position(|known| known == text).unwrap_or_else(|| {
+                    texts.push(text);
+                    expressions.push(SharedExpression::default());
+                    texts.len() - 1
+                });
+                expressions[position].uses.push((set_index, *rule));
             }
         }
 
-        let combined =
-            RegexSetBuilder::new(&texts).unicode(false).size_limit(MAX_BYTES).dfa_size_limit(MAX_BYTES).build().ok();
-        Self { combined, uses }
+        let config = Regex::config()
+            .match_kind(MatchKind::All)
+            .which_captures(WhichCaptures::None)
+            .utf8_empty(false)
+            .nfa_size_limit(Some(MAX_BYTES))
+            .hybrid_cache_capacity(MAX_BYTES);
+        let regex = Regex::builder().configure(config).syntax(byte_syntax()).build_many(&texts).ok();
+        let cache = regex.as_ref().map(|regex| Box::new(regex.create_cache()));
+        Self { combined: regex.zip(cache), matching: PatternSet::new(texts.len()), expressions, number: 0 }
     }
 
-    /// Returns the set index and rule index of each rule whose expression matches `path`. If the expressions could not
-    /// be combined, it returns all rules, and the caller tests each one.
-    pub(crate) fn matches<'s>(&'s self, path: &[u8]) -> impl Iterator<Item = (usize, usize)> + use<'s> {
-        let expression_indexes: Vec<usize> = match &self.combined {
-            // `is_match` is faster than `matches`, and rejects most paths.
-            Some(combined) if !combined.is_match(path) => Vec::new(),
-            Some(combined) => combined.matches(path).into_iter().collect(),
-            None => (0..self.uses.len()).collect(),
-        };
-        expression_indexes.into_iter().filter_map(|index| self.uses.get(index)).flatten().copied()
+    /// Returns the expressions that match `path`, or all if they could not be combined.
+    pub(crate) fn candidates(&mut self, path: &[u8]) -> impl Iterator<Item = &mut SharedExpression> + use<'_> {
+        self.number += 1;
+        let mut count = self.expressions.len();
+        if let Some((regex, cache)) = &mut self.combined {
+            // A search for any match is faster than one for all, and most paths are like the previous one.
+            let input = Input::new(path);
+            if !self.matching.is_empty() || regex.search_half_with(cache, &input.clone().earliest(true)).is_some() {
+                self.matching.clear();
+                regex.which_overlapping_matches_with(cache, &input, &mut self.matching);
+            }
+            count = self.matching.len();
+        }
+
+        let (matching, number, is_combined) = (&self.matching, self.number, self.combined.is_some());
+        let all = self.expressions.iter_mut().enumerate();
+        let candidates = all.filter(move |(index, _)| !is_combined || matching.contains(PatternID::must(*index)));
+        candidates.take(count).map(move |(_, expression)| {
+            expression.follows_last_path = expression.number + 1 == number;
+            expression.number = number;
+            expression
+        })
     }
+}
+
+impl SharedExpression {
+    /// Finds the `groups` in `path`. Returns true if they are known to have the same values as in the previous path.
+    pub(crate) fn search(&mut self, expression: &Expression, path: &[u8]) -> bool {
+        let shared = shared_bytes(&self.path, path);
+        let has_same_positions = self.classes.as_ref().is_some_and(|classes| {
+            let mut pairs = self.path.iter().zip(path).skip(shared);
+            self.path.len() == path.len() && pairs.all(|(old, new)| classes.get(*old) == classes.get(*new))
+        });
+        // The same match in the same bytes has the same groups. An assertion may look at the character after it.
+        let has_same_match = || {
+            let Some((start, end)) = self.groups.as_ref().and_then(|groups| groups.get(0)) else { return false };
+            end + char::MAX_LEN_UTF8 <= shared
+                && expression.regex.find(path).is_some_and(|found| found.range() == (start..end))
+        };
+        path.clone_into(&mut self.path);
+        if has_same_positions || has_same_match() {
+            let mut ends = expression.groups.iter().filter_map(|group| Some(self.groups.as_ref()?.get(*group)?.1));
+            return self.follows_last_path && ends.all(|end| end <= shared);
+        }
+
+        let mut groups = self.groups.take().unwrap_or_else(|| expression.regex.capture_locations());
+        self.groups = expression.matches(path, &mut groups).then_some(groups);
+        self.searches += 1;
+        if self.searches == SEARCHES_BEFORE_CLASSES {
+            self.classes = byte_classes(expression);
+        }
+        false
+    }
+}
+
+/// Groups the bytes that `expression` cannot tell apart.
+fn byte_classes(expression: &Expression) -> Option<Box<ByteClasses>> {
+    let config = NFA::config().utf8(false);
+    let automaton = NFA::compiler().configure(config).syntax(byte_syntax()).build(expression.regex.as_str()).ok()?;
+    // The boundary of a Unicode word depends on more than single bytes.
+    (!automaton.look_set_any().contains_word_unicode()).then(|| Box::new(*automaton.byte_classes()))
 }
 
 #[cfg(test)]
 mod tests {
-    use std::collections::HashMap;
+    use proptest::prelude::*;
+    use regex::bytes::RegexBuilder;
 
     use super::*;
-    use crate::catalog;
 
-    #[test]
-    fn combined_expressions_match_like_single_ones() {
-        let sets = catalog::built_in_rules();
-        let rules: Vec<PathRules> = sets.iter().map(|set| set.path_rules(&mut HashMap::new())).collect();
-        let expression_set = ExpressionSet::new(&rules);
-        assert!(expression_set.combined.is_some(), "the built-in expressions fit the size limit");
-        let uncombined = ExpressionSet { combined: None, uses: expression_set.uses.clone() };
-        let mut count = 0;
-        for path in [
-            "dtr-backup-v2.9.4-online/rethink/tags/12",
-            "dtr-backup-v2.9.4-online/rethink/tags",
-            "ucp-backup/1631549510123/etcd.backup.db",
-            "ucp-manager-agent.k3xq0v9p2m7c5w8t1z6r4y0b3.a7d1f5h9j3l6n0q4s8u2w6y1c.json",
-            "var/lib/docker/swarm/raft/wal-v3-encrypted/0.wal",
-            "",
-        ] {
-            let is_match = |(set, rule): &(usize, usize)| {
-                sets[*set].rules[*rule].kind.expression().unwrap().regex.is_match(path.as_bytes())
-            };
-            let mut expected: Vec<_> = uncombined.matches(path.as_bytes()).filter(is_match).collect();
-            let mut found: Vec<_> = expression_set.matches(path.as_bytes()).collect();
-            expected.sort_unstable();
-            found.sort_unstable();
-            assert_eq!(found, expected, "{path}");
-            count += found.len();
+    const TEXTS: [&str; 5] = [
+        "^(?<a>[^/]+)/(?<b>[0-9]+)$",
+        "^(?<a>t)/(?<b>.*x$)?",
+        "(?<a>[0-4]+)(?<b>x)?",
+        r"\b(?<a>7.)",
+        r"(?u:\b)(?<a>.)$",
+    ];
+
+    proptest! {
+        #![proptest_config(ProptestConfig::with_cases(12))]
+        #[test]
+        fn the_groups_are_those_of_a_separate_search(
+            paths in prop::collection::vec("[tu]/(3x7777/)?[0-9][0-9x.é×]{1,2}", 400),
+            is_combined: bool,
+        ) {
+            let expressions = TEXTS.map(|text| {
+                let regex = RegexBuilder::new(text).unicode(false).build().unwrap();
+                Expression { groups: (1..regex.captures_len()).collect(), regex }
+            });
+            let texts = TEXTS.map(str::to_owned).into_iter().enumerate().collect();
+            let mut set = ExpressionSet::new(&[PathRules { has_root: false, patterns: Vec::new(), expressions: texts }]);
+            set.combined.take_if(|_| !is_combined);
+
+            let mut previous: [Option<Vec<Option<&[u8]>>>; 5] = Default::default();
+            for path in paths.iter().map(String::as_bytes) {
+                let mut found: [Option<Vec<_>>; 5] = Default::default();
+                for shared in set.candidates(path) {
+                    let (_, rule) = shared.uses[0];
+                    let is_unchanged = shared.search(&expressions[rule], path);
+                    found[rule] = shared.groups.as_ref().map(|groups| {
+                        (1..groups.len()).map(|group| groups.get(group).map(|(start, end)| &path[start..end])).collect()
+                    });
+                    prop_assert!(!is_unchanged || found[rule] == previous[rule]);
+                }
+                previous = expressions.each_ref().map(|expression| {
+                    Some(expression.regex.captures(path)?.iter().skip(1).map(|group| Some(group?.as_bytes())).collect())
+                });
+                prop_assert_eq!(&found, &previous);
+            }
         }
-        assert!(count > 3, "{count}");
     }
 }

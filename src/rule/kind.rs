@@ -11,6 +11,7 @@ use veritar_probe::ProbeSpec;
 
 use crate::condition::Conditions;
 use crate::pattern::Pattern;
+use crate::references::ReferencePart;
 use crate::set::{Bounds, FindingOverrides};
 
 /// One rule, with the keys that all kinds of rules share.
@@ -112,9 +113,20 @@ pub(crate) struct EntryRule {
     pub(crate) needs_content: bool,
     /// Whether the rule has none of the keys that say whether its members may be empty.
     pub(crate) expects_content: bool,
+    /// The index of each relation that names this rule, and its part there if that is a `[[reference]]`.
+    pub(crate) relations: Vec<(usize, Option<ReferencePart>)>,
 }
 
 impl EntryRule {
+    /// Whether both rules run the same probes on the same members.
+    pub(crate) fn has_results_of(&self, other: &Self) -> bool {
+        self.paths == other.paths
+            && self.probes == other.probes
+            && self.kinds == other.kinds
+            && self.mode_max == other.mode_max
+            && self.needs_content == other.needs_content
+    }
+
     /// Returns the probes that check nothing unless the member is a file.
     pub(crate) fn content_probes(&self) -> impl Iterator<Item = &ProbeSpec> {
         self.probes.iter().filter(|probe| veritar_probe::needs_file(probe.kind)).map(Arc::as_ref)

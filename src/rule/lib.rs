@@ -92,6 +92,7 @@ mod path_matchers;
 mod pattern;
 mod probe_request;
 mod problem;
+mod references;
 mod relations;
 mod required;
 mod role;
@@ -115,7 +116,7 @@ pub use draft::{Draft, DraftError, DraftInfo, DraftMode, MAX_DRAFT_ARCHIVES, Pro
 pub use evaluation::{
     AppliedAgeLimit, AppliedRuleSet, ArchiveFacts, Coverage, CoverageStatus, EndMarker, Evaluation, RuleSelection,
 };
-pub use evaluator::{Claims, RuleEvaluator};
+pub use evaluator::{Claims, RowProbes, RuleEvaluator};
 pub use extraction::{ExtractionCheck, FindingGroup, FindingTopic, PathWatch};
 pub use named::candidate_rules;
 pub use parse::{parse_rules, parse_rules_with};

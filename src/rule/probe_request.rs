@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use veritar_probe::{ProbeSpec, reads_decoded_content};
+use veritar_probe::{ProbeResult, ProbeSpec, reads_decoded_content};
 
 use crate::evaluator::Claim;
 use crate::roots::RootId;
@@ -11,7 +11,7 @@ use crate::roots::RootId;
 pub(crate) const MAX_PROBES: usize = 64;
 
 /// A request to run a probe on the current member.
-#[derive(Debug)]
+#[derive(Debug, Clone)]
 pub struct ProbeRequest {
     pub(crate) spec: Arc<ProbeSpec>,
     /// The `[[entry]]` rules that need the result.
@@ -20,7 +20,7 @@ pub struct ProbeRequest {
 }
 
 /// The reason for a [`ProbeRequest`].
-#[derive(Debug)]
+#[derive(Debug, Clone)]
 pub(crate) enum Purpose {
     /// Built-in rules need the result. A product reads its files as they are stored.
     BuiltInRules,
@@ -41,7 +41,21 @@ pub(crate) struct ProbedRule {
     pub(crate) is_own: bool,
 }
 
+/// A member with the result of one probe.
+#[derive(Clone, Copy)]
+pub(crate) struct ProbedMember<'m> {
+    pub(crate) path: &'m [u8],
+    pub(crate) offset: u64,
+    pub(crate) result: &'m Arc<ProbeResult>,
+}
+
 impl ProbeRequest {
+    /// Whether the probe unpacks the member, which is an inner archive. A checksum list then names the files inside
+    /// that archive, so the member itself needs no digest.
+    pub(crate) fn unpacks_member(&self) -> bool {
+        self.spec.settings.contains_key("into")
+    }
+
     /// Returns the probe and its settings.
     pub fn spec(&self) -> &Arc<ProbeSpec> {
         &self.spec
@@ -60,6 +74,14 @@ impl ProbeRequest {
     fn is_own(&self) -> bool {
         matches!(self.purpose, Purpose::OwnRules)
     }
+}
+
+/// Returns the indexes of the rule sets that have made `requests`, in ascending order.
+pub(crate) fn requesting_sets(requests: &[ProbeRequest]) -> Vec<usize> {
+    let mut sets: Vec<usize> = requests.iter().flat_map(|request| &request.rules).map(|rule| rule.set).collect();
+    sets.sort_unstable();
+    sets.dedup();
+    sets
 }
 
 /// Requests a probe for `rule`, sharing an existing request for the same probe. Returns false if the member already has

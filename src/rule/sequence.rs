@@ -20,7 +20,11 @@ const MAX_LISTED_GAPS: usize = 4;
 /// The numbers seen in each sequence of a group.
 #[derive(Debug)]
 pub(crate) struct Sequences {
-    by_name: BTreeMap<Vec<u8>, Sequence>,
+    /// The position of each sequence in `sequences`.
+    by_name: BTreeMap<Vec<u8>, usize>,
+    sequences: Vec<Sequence>,
+    /// The position of the sequence that was used last. The next number usually belongs to it, too.
+    last: usize,
     free_bits: u64,
     /// Whether a number was left out because no bits were free.
     pub(crate) is_truncated: bool,
@@ -28,6 +32,7 @@ pub(crate) struct Sequences {
 
 #[derive(Debug, Default)]
 struct Sequence {
+    name: Vec<u8>,
     /// Bit n is set when number n was seen.
     words: Vec<u64>,
     highest: Option<u64>,
@@ -35,14 +40,17 @@ struct Sequence {
 
 impl Sequences {
     pub(crate) fn new(max_bits: u64) -> Self {
-        Self { by_name: BTreeMap::new(), free_bits: max_bits, is_truncated: false }
+        Self { by_name: BTreeMap::new(), sequences: Vec::new(), last: 0, free_bits: max_bits, is_truncated: false }
     }
 
     /// Adds a number to the sequence `name`. The caller subtracts the first expected number, so every sequence starts
     /// at 0.
     pub(crate) fn add(&mut self, name: &[u8], number: u64) {
         let word = to_usize(number / WORD_BITS);
-        let (words, fixed_cost) = match self.by_name.get(name) {
+        if self.sequences.get(self.last).is_none_or(|last| last.name != name) {
+            self.last = self.by_name.get(name).copied().unwrap_or(self.sequences.len());
+        }
+        let (words, fixed_cost) = match self.sequences.get(self.last) {
             Some(sequence) => (sequence.words.len(), 0),
             None => (0, SEQUENCE_BITS),
         };
@@ -54,7 +62,11 @@ impl Sequences {
         };
         self.free_bits = free_bits;
 
-        let sequence = self.by_name.entry(name.to_vec()).or_default();
+        if self.last == self.sequences.len() {
+            self.by_name.insert(name.to_vec(), self.last);
+            self.sequences.push(Sequence { name: name.to_vec(), ..Sequence::default() });
+        }
+        let sequence = &mut self.sequences[self.last];
         if sequence.words.len() <= word {
             sequence.words.resize(word.saturating_add(1), 0);
         }
@@ -75,7 +87,9 @@ impl Sequences {
     /// Returns the name of each sequence that has gaps, with a description of the missing numbers. `first` is the
     /// first expected number, which the caller of [`Self::add`] subtracted. It is added back for the description.
     pub(crate) fn gaps(&self, first: u64) -> impl Iterator<Item = (&[u8], String)> {
-        self.by_name.iter().filter_map(move |(name, sequence)| Some((name.as_slice(), sequence.gaps(first)?)))
+        self.by_name
+            .iter()
+            .filter_map(move |(name, position)| Some((name.as_slice(), self.sequences[*position].gaps(first)?)))
     }
 }
 

@@ -32,6 +32,8 @@ const BYTE_CLASSES: usize = 64;
 #[derive(Debug, Default)]
 pub(crate) struct WildcardSet {
     components: Vec<Component>,
+    /// For each component, the [`class_bits`] of the bytes that a matching name must have.
+    required_classes: Vec<u64>,
     index: Index,
 }
 
@@ -53,14 +55,18 @@ impl WildcardSet {
             }
             _ => Index::Keys(KeyIndex::new(&components)),
         };
-        Self { components, index }
+        let required_classes = components.iter().map(|component| class_bits(&component.required_texts().concat()));
+        Self { required_classes: required_classes.collect(), components, index }
     }
 
     /// Writes the indexes of the components that match `name` to `matching`, in ascending order.
     pub(crate) fn find(&self, name: &[u8], matching: &mut Vec<usize>) {
         matching.clear();
         self.add_candidates(name, matching);
-        matching.retain(|index| self.components.get(*index).is_some_and(|component| component.matches(name)));
+        let absent_classes = if matching.is_empty() { 0 } else { !class_bits(name) };
+        matching.retain(|&index| {
+            self.required_classes[index] & absent_classes == 0 && self.components[index].matches(name)
+        });
     }
 
     /// Adds the components that have to be tested with `name`.
@@ -106,6 +112,11 @@ impl ByteIndex {
         let row = |rows: &[u64], byte: Option<&u8>| rows.get(byte.map_or(0, class_of)).copied().unwrap_or_default();
         row(&self.by_first, name.first()) & row(&self.by_last, name.last())
     }
+}
+
+/// Returns a bit for the remainder of each byte.
+fn class_bits(bytes: &[u8]) -> u64 {
+    bytes.iter().fold(0, |bits, byte| bits | 1 << (usize::from(*byte) % BYTE_CLASSES))
 }
 
 fn class_of(byte: &u8) -> usize {

@@ -1,9 +1,10 @@
 //! Passes the members of an archive, and what the probes have counted in them, to the census.
 
 use veritar_core::{
-    Entry, EntryKind, HashIndex, TableSize, TableSizes, base_name, clipped_path, known_size, normalized,
+    Entry, EntryKind, HashIndex, KeyHash, TableSize, TableSizes, base_name, clipped_path, known_size, normalized,
 };
 use veritar_history::{Census, CensusTaker, DatabaseSize, Facts, Unreadable};
+use veritar_io::HeaderStage;
 use veritar_probe::{ProbeResult, has_rows};
 
 /// The dumps of `pg_dump --format directory` in one archive are measured up to this many tables.
@@ -18,9 +19,8 @@ pub(crate) struct CurrentFile {
     is_counted: bool,
 }
 
-#[derive(Default)]
 pub(crate) struct MemberCensus {
-    taker: CensusTaker,
+    taker: HeaderStage<CensusTaker>,
     /// The last directory, to which a listing of unchanged files belongs.
     directory: Vec<u8>,
     pub(crate) current: CurrentFile,
@@ -38,17 +38,48 @@ pub(crate) struct MemberCensus {
     lacks_data_files: bool,
 }
 
+impl Default for MemberCensus {
+    fn default() -> Self {
+        Self::new(false)
+    }
+}
+
+/// Counts a file or a hard link.
+fn add_header(taker: &mut CensusTaker, entry: &Entry<'_>) {
+    taker.add_file(entry.path, known_size(entry.size).unwrap_or_default());
+    if entry.kind == EntryKind::Hardlink {
+        taker.add_unread(entry.path);
+    } else if entry.size == 0 {
+        taker.add_empty(entry.path, entry.mtime.seconds);
+    }
+}
+
 impl MemberCensus {
     pub(crate) fn new(is_single_file: bool) -> Self {
-        Self { is_single_file, ..Self::default() }
+        Self {
+            taker: HeaderStage::new(CensusTaker::default(), add_header),
+            directory: Vec::new(),
+            current: CurrentFile::default(),
+            oldest_file: None,
+            is_single_file,
+            only_database: None,
+            dump_directories: Vec::new(),
+            data_files: HashIndex::default(),
+            held_tables: 0,
+            lacks_data_files: false,
+        }
+    }
+
+    pub(crate) fn set_threads(&mut self, threads: usize) {
+        self.taker.set_threads(threads);
     }
 
     pub(crate) fn set_named_paths(&mut self, paths: &[Vec<u8>]) {
-        self.taker.set_named_paths(paths);
+        self.taker.state().set_named_paths(paths);
     }
 
     pub(crate) fn identify_files(&mut self) {
-        self.taker.take_fingerprints();
+        self.taker.state().take_fingerprints();
     }
 
     pub(crate) fn add_entry(&mut self, entry: &Entry<'_>) {
@@ -59,12 +90,8 @@ impl MemberCensus {
             self.oldest_file = Some(self.oldest_file.unwrap_or(i64::MAX).min(entry.mtime.seconds));
             self.current.bytes = known_size(entry.size).unwrap_or_default();
             self.current.is_counted = false;
-            self.taker.add_file(entry.path, self.current.bytes);
-            if entry.kind == EntryKind::Hardlink {
-                self.taker.add_unread(entry.path);
-            } else if entry.size == 0 {
-                self.taker.add_empty(entry.path, self.current.modified);
-            } else if matches!(entry.path, [.., b't' | b'z' | b'4']) {
+            self.taker.add(entry);
+            if entry.kind.is_file() && entry.size != 0 && matches!(entry.path, [.., b't' | b'z' | b'4']) {
                 self.add_data_file(entry.path);
             }
         }
@@ -78,7 +105,7 @@ impl MemberCensus {
         let plain =
             [&b".gz"[..], b".zst", b".lz4"].iter().find_map(|suffix| path.strip_suffix(*suffix)).unwrap_or(&path);
         if self.data_files.len() < MAX_DATA_FILES {
-            self.data_files.insert(self.data_files.hash(plain), self.current.bytes);
+            self.data_files.insert(KeyHash::of(plain), self.current.bytes);
         } else {
             self.lacks_data_files = true;
         }
@@ -90,15 +117,17 @@ impl MemberCensus {
     }
 
     pub(crate) fn add_unchanged(&mut self, name: &[u8]) {
-        self.taker.add_unchanged(&[&self.directory[..], b"/", name].concat());
+        self.taker.state().add_unchanged(&[&self.directory[..], b"/", name].concat());
     }
 
     pub(crate) fn add_unread(&mut self, path: &[u8]) {
-        self.taker.add_unread(path);
+        if CensusTaker::counts_unread(path) {
+            self.taker.state().add_unread(path);
+        }
     }
 
     pub(crate) fn add_unreadable(&mut self, path: &[u8], reason: Unreadable) {
-        self.taker.add_unreadable(path, self.current.modified, reason);
+        self.taker.state().add_unreadable(path, self.current.modified, reason);
     }
 
     /// Adds the tables or keys that a probe has found in the current member.
@@ -131,7 +160,7 @@ impl MemberCensus {
                 let listed = vec![TableSize { bytes: 1, ..TableSize::default() }];
                 let tables = &TableSizes { listed, is_incomplete: true };
                 let (census, _) = DatabaseSize { tables, bytes: self.current.bytes, is_live_file: false }.census();
-                self.taker.add_content(&directory, self.current.modified, &census, [0, 0]);
+                self.taker.state().add_content(&directory, self.current.modified, &census, [0, 0]);
             }
             return;
         }
@@ -142,7 +171,7 @@ impl MemberCensus {
         if self.is_single_file {
             self.only_database = Some((census, volatile_bytes));
         } else {
-            self.taker.add_content(path, self.current.modified, &census, [volatile_bytes, self.current.bytes]);
+            self.taker.state().add_content(path, self.current.modified, &census, [volatile_bytes, self.current.bytes]);
         }
     }
 
@@ -155,7 +184,7 @@ impl MemberCensus {
         let total = volatile + census.items.get("").map_or(0, |whole| u128::from(whole.bytes));
         let share =
             (volatile * u128::from(self.current.bytes)).checked_div(total).and_then(|share| share.try_into().ok());
-        self.taker.add_content(path, self.current.modified, census, [share.unwrap_or(0), self.current.bytes]);
+        self.taker.state().add_content(path, self.current.modified, census, [share.unwrap_or(0), self.current.bytes]);
     }
 
     /// Returns the census and the size of the volatile content, unless the input is a single file without tables.
@@ -166,7 +195,7 @@ impl MemberCensus {
         for (directory, modified, mut tables) in self.dump_directories {
             for table in &mut tables.listed {
                 let path = [&directory, table.file.as_deref().unwrap_or_default().as_bytes()].concat();
-                match self.data_files.get(self.data_files.hash(path.as_slice())) {
+                match self.data_files.get(KeyHash::of(path.as_slice())) {
                     Some(bytes) => table.bytes = bytes,
                     // Without its name, a table of unknown size only counts for its database.
                     None if self.lacks_data_files => *table = TableSize { bytes: 1, ..TableSize::default() },
@@ -176,8 +205,8 @@ impl MemberCensus {
             tables.is_incomplete |= self.lacks_data_files;
             let bytes = tables.listed.iter().map(|table| table.bytes).fold(0, u64::saturating_add);
             let (census, volatile_bytes) = DatabaseSize { tables: &tables, bytes, is_live_file: false }.census();
-            self.taker.add_content(&directory, modified, &census, [volatile_bytes, bytes]);
+            self.taker.state().add_content(&directory, modified, &census, [volatile_bytes, bytes]);
         }
-        Some(self.taker.finish())
+        Some(self.taker.finish().finish())
     }
 }

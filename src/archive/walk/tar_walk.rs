@@ -121,18 +121,21 @@ fn walk_with(
     };
 
     let mut needed = BLOCK_BYTES;
+    let (mut batch_start, mut members_before) = (0, 0);
     loop {
         let input = source.peek(needed)?;
         let is_end = input.len() < needed;
-        let members_before = parser.byte_counts().members;
         let (consumed, next) = walk.step_through(input, is_end, &mut parser, options.limits, sink);
         source.skip(consumed as u64)?;
 
         // After a full batch of small members, more of them are likely to follow.
-        let new_members = parser.byte_counts().members - members_before;
-        let are_members_small = new_members.saturating_mul(SMALL_MEMBER_BYTES) >= consumed as u64;
-        if consumed >= BATCH_BYTES && are_members_small {
-            source.prefetch_pages();
+        let batch_bytes = parser.offset().saturating_sub(batch_start);
+        if batch_bytes >= BATCH_BYTES as u64 {
+            let members = parser.byte_counts().members;
+            if (members - members_before).saturating_mul(SMALL_MEMBER_BYTES) >= batch_bytes {
+                source.prefetch_pages();
+            }
+            (batch_start, members_before) = (parser.offset(), members);
         }
 
         needed = BLOCK_BYTES;

@@ -157,6 +157,11 @@ pub fn hex(bytes: &[u8]) -> String {
     String::from_utf8(text).unwrap_or_default()
 }
 
+/// Whether all bytes are lower-case hexadecimal digits. The loop has no branches, which a digest would mispredict.
+pub fn is_lower_hex(text: &[u8]) -> bool {
+    text.iter().fold(true, |is_hex, byte| is_hex & (byte.is_ascii_digit() | (b'a'..=b'f').contains(byte)))
+}
+
 /// Decodes exactly `LENGTH` bytes from hexadecimal digits.
 pub fn from_hex<const LENGTH: usize>(digits: &[u8]) -> Option<[u8; LENGTH]> {
     let mut bytes = [0; LENGTH];

@@ -2,15 +2,21 @@
 
 use std::borrow::Cow;
 
-use veritar_core::{SuffixReader, SuffixRole, is_date_number, is_english_weekday};
+use veritar_core::{SuffixReader, SuffixRole, is_date_number, is_english_weekday, is_lower_hex};
 
 use crate::fields::{Field, FieldKind, SplitPath};
 
 /// A shorter hexadecimal word may be a name such as `db0001`.
 const MIN_ID_CHARS: usize = 7;
 
+/// The length of an MD5 digest.
+const MIN_DIGEST_CHARS: usize = 32;
+
 /// Replaces dates, versions and identifiers with `*`. Other numbers stay, because `tenant_1` is not `tenant_2`.
 pub(crate) fn stable_name(name: &str) -> Cow<'_, str> {
+    if is_digest(name.as_bytes()) {
+        return Cow::Borrowed("*");
+    }
     let mut words = name.as_bytes().split(|byte| !byte.is_ascii_alphabetic());
     let may_be_weekday = |word: &[u8]| (word.len() == 3 || word.ends_with(b"day")) && is_english_weekday(word);
     if !may_have_changing_number(name.as_bytes()) && !words.any(may_be_weekday) {
@@ -38,6 +44,12 @@ pub(crate) fn stable_name(name: &str) -> Cow<'_, str> {
         rest = rest.get(changing.max(1)..).unwrap_or_default();
     }
     Cow::Owned(stable + name.get(end..).unwrap_or_default())
+}
+
+/// Recognises most digests without splitting them into fields. No date has one of these letters between two digits.
+fn is_digest(name: &[u8]) -> bool {
+    let is_lone_letter = |bytes: &[u8]| matches!(bytes, [b'0'..=b'9', b'a'..=b'f', b'0'..=b'9']);
+    name.len() >= MIN_DIGEST_CHARS && is_lower_hex(name) && name.windows(3).any(is_lone_letter)
 }
 
 /// Rules out most names without splitting them into fields: those with one short number, such as `dir123`.
@@ -159,6 +171,15 @@ mod tests {
     use jiff::ToSpan as _;
 
     use super::*;
+
+    #[test]
+    fn the_short_cut_for_digests_agrees_with_their_fields() {
+        for letter in 'a'..='f' {
+            let name = format!("21dec2026{letter}{:022}", 1);
+            assert!(is_digest(name.as_bytes()));
+            assert_eq!(stable_name(&format!("{name}.x")), "*.x");
+        }
+    }
 
     #[test]
     fn each_source_has_one_name_on_all_days() {

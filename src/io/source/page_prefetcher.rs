@@ -53,6 +53,8 @@ fn run(map: &GuardedMap, bytes: usize, positions: &Receiver<usize>) {
             if !map.prefetch(prefetched..end) {
                 return;
             }
+            // In a virtual machine, the first access to a mapped page is still slow.
+            super::touch_pages(&map.as_ref()[prefetched..end]);
             prefetched = end;
         }
         let passed = position.saturating_sub(NEAR_BYTES);

@@ -11,7 +11,7 @@ use std::cell::{OnceCell, RefCell};
 use std::collections::{HashMap, HashSet};
 
 use bytes::Bytes;
-use veritar_core::{HashIndex, base_name, composed, escaped_short, normalized, parent_path};
+use veritar_core::{HashIndex, KeyHash, base_name, composed, escaped_short, normalized, parent_path};
 
 use super::index::{FileId, FileIndex, TooManyFiles};
 use super::{ArchiveFiles, File, FileContent};
@@ -167,11 +167,11 @@ impl<'a> Disk<'a> {
         let accented = self.accented.get_or_init(|| {
             let mut accented = HashIndex::default();
             for found in self.below(b"").filter(|found| !found.file.path.is_ascii()) {
-                accented.insert(accented.hash(composed(&found.file.path)), found.id);
+                accented.insert(KeyHash::of(composed(&found.file.path)), found.id);
             }
             accented
         });
-        accented.get(accented.hash(composed(path)))
+        accented.get(KeyHash::of(composed(path)))
     }
 
     /// Returns the regular file at `path`, following symbolic links.

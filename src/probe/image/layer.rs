@@ -26,7 +26,7 @@ use veritar_io::{BufferedSource, CHUNK_BYTES, ChunkStream, Sha256, Source as _, 
 use super::layer_members::{FileNames, LayerMembers};
 use super::{ImagePart, ImagePartKind};
 use crate::evidence::Evidence;
-use crate::kind::{Probe, ProbeInput, ProbeKind};
+use crate::kind::{DigestScope, Probe, ProbeInput, ProbeKind};
 use crate::result::ProbeResult;
 
 pub(crate) const KIND: ProbeKind = ProbeKind {
@@ -34,6 +34,7 @@ pub(crate) const KIND: ProbeKind = ProbeKind {
     about: "checks a layer of a container image. The image layer must be a tar archive that container engines can \
             unpack. It may be compressed. The configuration of the image states a SHA-256 for each image layer. The \
             uncompressed content must match that SHA-256",
+    digest: Some(DigestScope::WholeContent),
     ..ProbeKind::new(|input| {
         let path = String::from_utf8_lossy(input.path).into_owned();
         Box::new(LayerProbe { path, reader: LayerReader::new(input) })

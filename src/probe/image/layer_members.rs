@@ -9,7 +9,7 @@ use std::hash::{DefaultHasher, Hash as _, Hasher as _};
 
 use veritar_archive::{MemberAction, Segment, Sink};
 use veritar_core::code::{self, Code};
-use veritar_core::{Entry, EntryKind, Finding, HashIndex, base_name, escaped_short, normalized, parent_path};
+use veritar_core::{Entry, EntryKind, Finding, HashIndex, KeyHash, base_name, escaped_short, normalized, parent_path};
 
 /// The findings that stop Go's reader, in addition to truncation. It tolerates all others, even a missing end marker.
 const FATAL: [&Code; 4] = [&code::TAR_HEADER, &code::TAR_LONE_ZERO_BLOCK, &code::TAR_PAX_MALFORMED, &code::TAR_NUMBER];
@@ -91,7 +91,7 @@ impl LayerMembers {
         let mut parent = parent_path(path);
         while !parent.is_empty() {
             // The nearest known ancestor decides, because its own ancestors were checked when it was added.
-            if let Some(kind) = self.paths.get(self.paths.hash((is_absolute, parent))) {
+            if let Some(kind) = self.paths.get(KeyHash::of((is_absolute, parent))) {
                 return (kind == REGULAR_FILE).then_some(parent);
             }
             parent = parent_path(parent);
@@ -116,7 +116,7 @@ impl Sink for LayerMembers {
         // Docker treats `/a` and `a` as different paths.
         let (is_absolute, path) = (entry.path.starts_with(b"/"), normalized(entry.path));
         let kind = if entry.kind == EntryKind::File { REGULAR_FILE } else { OTHER_KIND };
-        if self.paths.insert(self.paths.hash((is_absolute, &*path)), kind).is_some() {
+        if self.paths.insert(KeyHash::of((is_absolute, &*path)), kind).is_some() {
             self.docker_refusal.get_or_insert_with(|| format!("it lists {} twice", shown()));
         }
         if path.is_empty() && entry.kind != EntryKind::Directory {

@@ -8,6 +8,7 @@
 //! `layer`. Another member must *define* that digest as its name, and messages use the role to say what is missing.
 
 mod pointer;
+mod query;
 mod read;
 
 pub(crate) use pointer::JsonPointer;
@@ -15,13 +16,15 @@ pub(crate) use read::{JsonValue, read_values};
 
 use std::collections::BTreeMap;
 
-use veritar_core::{code, escaped_short, parent_path, to_u64};
+use smallvec::SmallVec;
+use veritar_core::{KeyHash, Limits, code, escaped_short, parent_path, to_u64};
 
 use crate::content_buffer::check_whole;
-use crate::evidence::{Definition, Evidence, Reference};
-use crate::kind::{ProbeKind, ProbeSettings};
+use crate::evidence::{Definition, Evidence, Reference, UniqueValue};
+use crate::kind::ProbeKind;
 use crate::result::ProbeResult;
-use crate::settings::has_word;
+use crate::runner::ProbeSpec;
+use query::{Purpose, Query, ReferenceId};
 
 /// The maximum number of references in one document. It applies even if `--limit references` is higher, because this
 /// module stores a reference less compactly than the reference graph does.
@@ -122,208 +125,29 @@ pub(crate) const KIND: ProbeKind = ProbeKind {
     })
 };
 
-/// The purpose for which the value at a pointer is read.
-enum Purpose {
-    /// The value is the whole document, which must be an object.
-    Object,
-    /// The value must exist. `index` tells it from the other required values.
-    Required { index: usize, pointer: String, may_be_empty: bool },
-    /// The value is reported as the fact with this name.
-    Fact(String),
-    /// The value is a URL, whose scheme is reported as the fact with this name.
-    Scheme(String),
-    /// The value fills a placeholder in a template of the setting `defines`. Both are identified by their index.
-    Defines { template: usize, placeholder: usize },
-    /// The value must be unique. `index` is the position of `pointer` in the setting `unique`.
-    Unique { index: usize, pointer: String },
-    /// The value is the size of the item that the document defines.
-    Size,
-    /// The value is the name of another member.
-    Refers(ReferenceId),
-    /// The value is the size of the member that is referred to.
-    RefersSize(ReferenceId),
-    /// A value that is not empty makes the reference optional.
-    Unless(ReferenceId),
+/// The probe `json`, prepared for many small documents. Its results have no facts, so nothing has to wait for them.
+pub struct RowProbe {
+    query: Query,
+    max_references: u64,
 }
 
-/// Identifies one pointer of the setting `refers`.
-#[derive(Clone, Copy)]
-struct ReferenceId {
-    /// The position of the pointer in the setting.
-    index: usize,
-    /// The number of steps up to and including the pointer's last `*`, which is 2 for `/layers/*/digest`. Values whose
-    /// paths agree in these steps, such as `/layers/3/digest` and `/layers/3/size`, form one reference.
-    depth: usize,
-}
-
-impl Purpose {
-    /// Describes the expected value, for messages.
-    fn describe(&self) -> String {
-        match self {
-            Self::Object => "an object with members".to_owned(),
-            Self::Required { pointer, .. } => format!("a value at {}", escaped_short(pointer.as_bytes())),
-            Self::Fact(name) | Self::Scheme(name) => format!("a value for the fact {}", escaped_short(name.as_bytes())),
-            Self::Defines { .. } => "a name for `defines`".to_owned(),
-            Self::Unique { .. } => "a value for `unique`".to_owned(),
-            Self::Size => "a number for `size`".to_owned(),
-            Self::Refers(..) | Self::Unless(..) => "a name for `refers`".to_owned(),
-            Self::RefersSize(..) => "a number for `refers-size`".to_owned(),
+impl RowProbe {
+    /// Returns `None` if `spec` is not such a probe.
+    pub fn new(spec: &ProbeSpec, limits: &Limits) -> Option<Self> {
+        if *spec.kind != KIND {
+            return None;
         }
-    }
-}
-
-/// The parsed settings.
-#[derive(Default)]
-struct Query {
-    is_yaml: bool,
-    pointers: Vec<JsonPointer>,
-    /// The purpose of the pointer with the same index.
-    purposes: Vec<Purpose>,
-    /// The role of each pointer in `refers`, such as `layer`.
-    roles: Vec<String>,
-    /// The templates of the setting `defines`.
-    templates: Vec<NameTemplate>,
-    unnamed_roles: Vec<String>,
-}
-
-impl Query {
-    fn new(settings: &ProbeSettings) -> Result<Self, String> {
-        let mut query = Self::default();
-        let values = |name: &str| settings.get(name).map(Vec::as_slice).unwrap_or_default();
-
-        for (setting, may_be_empty) in [("required", true), ("not-empty", false)] {
-            for text in values(setting) {
-                let index = query.purposes.len();
-                query.add(parse_single(text)?, Purpose::Required { index, pointer: text.clone(), may_be_empty });
-            }
-        }
-        if has_word(settings, "object", "required")? {
-            query.add(JsonPointer::parse("")?, Purpose::Object);
-        }
-        query.is_yaml = has_word(settings, "syntax", "yaml")?;
-
-        for setting in ["facts", "schemes"] {
-            for text in values(setting) {
-                let (name, pointer) =
-                    split_name(text).ok_or_else(|| format!("{text:?} does not have the form NAME=POINTER"))?;
-                let name = name.to_owned();
-                let purpose = if setting == "facts" { Purpose::Fact(name) } else { Purpose::Scheme(name) };
-                query.add(JsonPointer::parse(pointer)?, purpose);
-            }
-        }
-
-        for text in values("defines") {
-            let template = NameTemplate::parse(text)?;
-            for (placeholder, pointer) in template.pointers.iter().enumerate() {
-                query.add(parse_single(pointer)?, Purpose::Defines { template: query.templates.len(), placeholder });
-            }
-            query.templates.push(template);
-        }
-
-        for (index, text) in values("unique").iter().enumerate() {
-            query.add(parse_single(text)?, Purpose::Unique { index, pointer: text.clone() });
-        }
-        match values("size") {
-            [] => {}
-            [text] => query.add(parse_single(text)?, Purpose::Size),
-            _ => return Err("`size` must be one pointer".to_owned()),
-        }
-        query.unnamed_roles = values("unnamed").to_vec();
-        query.add_references(values("refers"), values("refers-size"), values("unless"))?;
-
-        for (name, needed) in
-            [("size", "defines"), ("unnamed", "defines"), ("refers-size", "refers"), ("unless", "refers")]
-        {
-            if !values(name).is_empty() && values(needed).is_empty() {
-                return Err(format!("`{name}` has no effect without `{needed}`"));
-            }
-        }
-        Ok(query)
+        let query = Query::new(&spec.settings).ok()?;
+        let has_facts = query.purposes.iter().any(|purpose| matches!(purpose, Purpose::Fact(_) | Purpose::Scheme(_)));
+        (!has_facts && !query.is_yaml).then(|| Self { query, max_references: limits.references.min(MAX_REFERENCES) })
     }
 
-    /// Adds the pointers of `refers`, and for each of them those of `refers-size` and `unless`.
-    fn add_references(&mut self, refers: &[String], sizes: &[String], unless: &[String]) -> Result<(), String> {
-        let exemptions = unless.iter().map(|text| parse_single(text)).collect::<Result<Vec<_>, _>>()?;
-        let sizes = sizes.iter().map(|text| parse_single(text)).collect::<Result<Vec<_>, _>>()?;
-
-        for (index, text) in refers.iter().enumerate() {
-            let (role, pointer) = split_name(text).unwrap_or(("reference", text));
-            let pointer = JsonPointer::parse(pointer)?;
-            let element = pointer.up_to_last_star();
-            let id = ReferenceId { index, depth: element.depth() };
-
-            self.add(pointer, Purpose::Refers(id));
-            for size in &sizes {
-                self.add(element.join(size), Purpose::RefersSize(id));
-            }
-            for exemption in &exemptions {
-                self.add(element.join(exemption), Purpose::Unless(id));
-            }
-            self.roles.push(role.to_owned());
-        }
-        Ok(())
+    /// Checks the whole `content` of the member with this normalised `path`.
+    pub fn check(&self, path: &[u8], content: &[u8]) -> ProbeResult {
+        let mut result = ProbeResult::default();
+        check(content, &self.query, self.max_references, parent_path(path), &mut result);
+        result
     }
-
-    fn add(&mut self, pointer: JsonPointer, purpose: Purpose) {
-        self.pointers.push(pointer);
-        self.purposes.push(purpose);
-    }
-}
-
-/// Parses a pointer that may match only one value.
-fn parse_single(text: &str) -> Result<JsonPointer, String> {
-    let pointer = JsonPointer::parse(text)?;
-    if !pointer.is_single() {
-        return Err(format!("`*` is not allowed here: {text:?}"));
-    }
-    Ok(pointer)
-}
-
-/// A template such as `{/a}:{/b}`, which builds a name from values of the document.
-struct NameTemplate {
-    /// The pointer in each placeholder.
-    pointers: Vec<String>,
-    /// The text before, between and after the placeholders.
-    literals: Vec<String>,
-}
-
-impl NameTemplate {
-    /// Parses a template. A pointer without braces counts as a single placeholder.
-    fn parse(text: &str) -> Result<Self, String> {
-        if text.starts_with('/') {
-            return Ok(Self { pointers: vec![text.to_owned()], literals: vec![String::new(), String::new()] });
-        }
-        let mut parts = text.split('{');
-        let mut literals = vec![parts.next().unwrap_or_default().to_owned()];
-        let mut pointers = Vec::new();
-        for part in parts {
-            let (pointer, after) = part.split_once('}').ok_or_else(|| format!("`}}` is missing in {text:?}"))?;
-            pointers.push(pointer.to_owned());
-            literals.push(after.to_owned());
-        }
-        if pointers.is_empty() {
-            return Err(format!("{text:?} must be a pointer that begins with a slash, or contain one in braces"));
-        }
-        Ok(Self { pointers, literals })
-    }
-
-    /// Builds the name. `value_of` returns the value for the placeholder with a given index. Returns `None` if a value
-    /// is missing.
-    fn fill<'v>(&self, value_of: impl Fn(usize) -> Option<&'v String>) -> Option<String> {
-        let mut literals = self.literals.iter();
-        let mut name = literals.next().cloned().unwrap_or_default();
-        for (placeholder, literal) in literals.enumerate() {
-            name.push_str(value_of(placeholder)?);
-            name.push_str(literal);
-        }
-        Some(name)
-    }
-}
-
-/// Splits `NAME=POINTER`.
-fn split_name(text: &str) -> Option<(&str, &str)> {
-    let (name, pointer) = text.split_once('=')?;
-    (!name.is_empty() && !name.starts_with('/')).then_some((name, pointer))
 }
 
 /// Identifies one reference in a document, such as the third match of `/layers/*/digest`.
@@ -332,7 +156,7 @@ struct ReferenceKey {
     /// The position of the pointer in the setting `refers`.
     index: usize,
     /// The path to the element that the last `*` matched, as positions in the enclosing arrays and objects.
-    element: Vec<usize>,
+    element: SmallVec<[usize; 2]>,
 }
 
 /// The values found for one reference.
@@ -343,39 +167,20 @@ struct FoundReference {
     is_optional: bool,
 }
 
-/// A value that must be unique among the documents in a directory.
-struct UniqueValue {
-    /// The position of `pointer` in the setting `unique`. The earliest pointer that matches is used.
-    index: usize,
-    pointer: String,
-    /// The value as text. It is empty if the pointer selects the whole document.
-    text: String,
-}
-
-impl UniqueValue {
-    fn definition(&self, document: &[u8], directory: &[u8]) -> Definition {
-        let (name, value) = match self.pointer.as_str() {
-            "" => ("content".to_owned(), document),
-            pointer => (format!("value at {}", escaped_short(pointer.as_bytes())), self.text.as_bytes()),
-        };
-        // Two documents with the same value must yield the same name and namespace, so that they clash. Messages show
-        // the name, and the value may be a secret. The value therefore goes into the namespace, as a hash.
-        let namespace = [directory, b"\0", blake3::hash(value).as_bytes()].concat();
-        Definition { name, namespace, is_unique: true, ..Definition::default() }
-    }
-}
-
 /// The values found in a document.
 #[derive(Default)]
-struct FoundValues {
+struct FoundValues<'d> {
+    document: &'d [u8],
+    directory: &'d [u8],
     /// Whether the document is an object with members.
     has_members: bool,
     /// Indices of the required values that exist.
-    required: Vec<usize>,
+    required: SmallVec<[usize; 4]>,
     facts: Vec<(String, String)>,
     /// The values for the templates of `defines`, by the index of the template and of the placeholder.
     placeholders: BTreeMap<(usize, usize), String>,
-    unique: Option<UniqueValue>,
+    /// The value, after the position of its pointer in the setting `unique`. The earliest pointer that matches is used.
+    unique: Option<(usize, UniqueValue)>,
     size: Option<u64>,
     references: BTreeMap<ReferenceKey, FoundReference>,
     max_references: u64,
@@ -385,7 +190,7 @@ struct FoundValues {
     unexpected: Option<String>,
 }
 
-impl FoundValues {
+impl FoundValues<'_> {
     fn add(&mut self, purpose: &Purpose, positions: &[usize], value: JsonValue<'_>) {
         match purpose {
             Purpose::Object => self.has_members = matches!(value, JsonValue::Object(1..)),
@@ -412,14 +217,15 @@ impl FoundValues {
                     self.placeholders.insert((*template, *placeholder), text);
                 }
             }
-            Purpose::Unique { index, pointer } => {
+            Purpose::Unique { index, name } => {
                 let value = match value {
-                    _ if pointer.is_empty() => "",
-                    JsonValue::String(text) | JsonValue::Number(text) => text,
+                    _ if positions.is_empty() => self.document,
+                    JsonValue::String(text) | JsonValue::Number(text) => text.as_bytes(),
                     _ => return,
                 };
-                if self.unique.as_ref().is_none_or(|known| *index < known.index) {
-                    self.unique = Some(UniqueValue { index: *index, pointer: pointer.clone(), text: value.to_owned() });
+                if self.unique.as_ref().is_none_or(|(known, _)| index < known) {
+                    let hash = KeyHash::of((self.directory, name, value));
+                    self.unique = Some((*index, UniqueValue { name: name.clone(), hash }));
                 }
             }
             Purpose::Size => self.size = self.number(value),
@@ -440,7 +246,7 @@ impl FoundValues {
 
     /// Applies `update` to the reference that the value at `positions` belongs to, and creates it if necessary.
     fn update_reference(&mut self, id: ReferenceId, positions: &[usize], update: impl FnOnce(&mut FoundReference)) {
-        let key = ReferenceKey { index: id.index, element: positions.get(..id.depth).unwrap_or_default().to_vec() };
+        let key = ReferenceKey { index: id.index, element: positions.get(..id.depth).unwrap_or_default().into() };
         let count = to_u64(self.references.len());
         if count < self.max_references || self.references.contains_key(&key) {
             update(self.references.entry(key).or_default());
@@ -503,7 +309,7 @@ fn check(bytes: &[u8], query: &Query, max_references: u64, directory: &[u8], res
         bytes
     };
 
-    let mut found = FoundValues { max_references, ..FoundValues::default() };
+    let mut found = FoundValues { document: bytes, directory, max_references, ..FoundValues::default() };
     // Only the first unexpected value is reported for each pointer.
     let mut unexpected: BTreeMap<usize, String> = BTreeMap::new();
     let is_json = read_values(bytes, &query.pointers, result, &mut |index, positions, value| {
@@ -522,14 +328,12 @@ fn check(bytes: &[u8], query: &Query, max_references: u64, directory: &[u8], res
         let expected = query.purposes.get(index).map(Purpose::describe).unwrap_or_default();
         result.add_fault(&code::JSON_UNFIT, None, format!("expected {expected}, found {description}"));
     }
-    if let Some(unique) = &found.unique {
-        result.evidence.push(Evidence::Definition(unique.definition(bytes, directory)));
-    }
+    result.unique = found.unique.take().map(|(_, value)| value);
     report(query, found, result);
 }
 
 /// Reports missing values, facts, and the evidence to check against other members.
-fn report(query: &Query, found: FoundValues, result: &mut ProbeResult) {
+fn report(query: &Query, found: FoundValues<'_>, result: &mut ProbeResult) {
     if query.purposes.iter().any(|purpose| matches!(purpose, Purpose::Object)) && !found.has_members {
         result.add_fault(&code::JSON_EMPTY, None, "JSON document has no content: expected an object with members");
     }

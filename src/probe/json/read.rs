@@ -2,11 +2,14 @@
 //!
 //! A JSON pointer is a path such as `/layers/0/digest`, in which a step `*` matches every element or member.
 
-use std::collections::HashSet;
-use std::fmt::{self, Write as _};
+use std::borrow::Cow;
+use std::collections::BTreeSet;
+use std::fmt;
 use std::hash::{DefaultHasher, Hash as _, Hasher as _};
 
+use serde::Deserialize;
 use serde::de::{DeserializeSeed, Deserializer, Error as _, MapAccess, SeqAccess, Visitor};
+use smallvec::SmallVec;
 use veritar_core::{code, escaped_short};
 
 use super::pointer::{JsonPointer, push_step};
@@ -72,10 +75,10 @@ pub(crate) fn read_values(
         return false;
     }
 
-    let mut reader = Reader { pointers, on_value, result, path: String::new(), positions: Vec::new(), duplicates: 0 };
     let active = (0..pointers.len()).collect();
+    let mut reader = Reader { pointers, on_value, result, active, positions: SmallVec::new(), duplicates: 0 };
     let mut deserializer = serde_json::Deserializer::from_str(text);
-    let read = Node { reader: &mut reader, active }.deserialize(&mut deserializer);
+    let read = Node { reader: &mut reader, first_active: 0, step: None }.deserialize(&mut deserializer);
     let Err(error) = read.and_then(|()| deserializer.end()) else { return true };
 
     let message = error.to_string();
@@ -105,28 +108,80 @@ struct Reader<'r, 'v> {
     pointers: &'r [JsonPointer],
     on_value: &'r mut OnValue<'v>,
     result: &'r mut ProbeResult,
-    /// Pointer to the current value, in text form.
-    path: String,
-    /// The same path as positions in the enclosing arrays and objects.
-    positions: Vec<usize>,
+    /// For each value on the path to the current one, the indexes of the pointers that match it or could match a value
+    /// inside it.
+    active: SmallVec<[usize; 16]>,
+    /// The path to the current value as positions in the enclosing arrays and objects.
+    positions: SmallVec<[usize; 8]>,
     duplicates: u64,
+}
+
+/// The last step of the path to a value.
+struct Step<'s> {
+    parent: Option<&'s Self>,
+    /// The key in an object, or `None` in an array.
+    name: Option<&'s str>,
+    position: usize,
+}
+
+impl Step<'_> {
+    fn pointer(&self) -> String {
+        let mut pointer = self.parent.map(Self::pointer).unwrap_or_default();
+        push_step(&mut pointer, self.name.unwrap_or(&self.position.to_string()));
+        pointer
+    }
+}
+
+/// The name of a member. It is only copied if it has escapes.
+#[derive(Deserialize)]
+struct Key<'a>(#[serde(borrow)] Cow<'a, str>);
+
+/// The names of the members of an object so far.
+#[derive(Default)]
+struct KnownKeys<'de> {
+    first: SmallVec<[Cow<'de, str>; 16]>,
+    /// Hashes of the further names. A collision is unlikely unless an object has about 2^32 members.
+    further: BTreeSet<u64>,
+}
+
+impl<'de> KnownKeys<'de> {
+    /// Adds a name, and returns whether it is new.
+    fn insert(&mut self, Key(name): &Key<'de>) -> bool {
+        if self.first.contains(name) {
+            return false;
+        }
+        if self.first.len() < self.first.inline_size() {
+            self.first.push(name.clone());
+            return true;
+        }
+        let mut hasher = DefaultHasher::new();
+        name.hash(&mut hasher);
+        self.further.insert(hasher.finish())
+    }
 }
 
 /// A serde visitor for the next value.
 struct Node<'n, 'r, 'v> {
     reader: &'n mut Reader<'r, 'v>,
-    /// The indexes of the pointers that match this value or could match a value inside it.
-    active: Vec<usize>,
+    /// The position in [`Reader::active`] at which the pointers for this value begin.
+    first_active: usize,
+    step: Option<&'n Step<'n>>,
 }
 
 impl<'r, 'v> Node<'_, 'r, 'v> {
     /// Passes the value to the callback, once for each pointer that ends here.
     fn finish(self, value: JsonValue<'_>) {
         let reader = self.reader;
-        for index in self.active {
-            if reader.pointers.get(index).is_some_and(|pointer| pointer.depth() == reader.positions.len()) {
-                (reader.on_value)(index, &reader.positions, value);
+        for index in reader.active.iter().skip(self.first_active) {
+            if reader.pointers.get(*index).is_some_and(|pointer| pointer.depth() == reader.positions.len()) {
+                (reader.on_value)(*index, &reader.positions, value);
             }
+        }
+    }
+
+    fn finish_integer(self, value: impl ToString) {
+        if self.first_active < self.reader.active.len() {
+            self.finish(JsonValue::Number(&value.to_string()));
         }
     }
 
@@ -138,23 +193,23 @@ impl<'r, 'v> Node<'_, 'r, 'v> {
         position: usize,
         read: impl FnOnce(Node<'_, 'r, 'v>) -> Result<(), E>,
     ) -> Result<(), E> {
-        let depth = self.reader.positions.len();
-        let parent_length = self.reader.path.len();
-        match name {
-            Some(name) => push_step(&mut self.reader.path, name),
-            None => write!(self.reader.path, "/{position}").unwrap_or_default(),
+        let reader = &mut *self.reader;
+        let (depth, first_active) = (reader.positions.len(), reader.active.len());
+        for own in self.first_active..first_active {
+            let Some(&index) = reader.active.get(own) else { break };
+            let is_match = reader.pointers.get(index).is_some_and(|pointer| match name {
+                Some(name) => pointer.step_matches(depth, name),
+                None => pointer.depth() > depth && pointer.step_matches_element(depth, position),
+            });
+            if is_match {
+                reader.active.push(index);
+            }
         }
 
-        // An element's name is its position, which was just written after the slash.
-        let name = name.or_else(|| self.reader.path.get(parent_length.saturating_add(1)..)).unwrap_or_default();
-        let matches =
-            |index: &&usize| self.reader.pointers.get(**index).is_some_and(|pointer| pointer.step_matches(depth, name));
-        let active = self.active.iter().filter(matches).copied().collect();
-
-        self.reader.positions.push(position);
-        read(Node { reader: self.reader, active })?;
-        self.reader.positions.pop();
-        self.reader.path.truncate(parent_length);
+        reader.positions.push(position);
+        read(Node { reader, first_active, step: Some(&Step { parent: self.step, name, position }) })?;
+        reader.positions.pop();
+        reader.active.truncate(first_active);
         Ok(())
     }
 
@@ -162,7 +217,7 @@ impl<'r, 'v> Node<'_, 'r, 'v> {
         self.reader.duplicates = self.reader.duplicates.saturating_add(1);
         // A `ProbeResult` keeps only eight faults of each code, so formatting more would waste time.
         if self.reader.duplicates <= 8 {
-            let path = if self.reader.path.is_empty() { "/" } else { &self.reader.path };
+            let path = self.step.map_or_else(|| "/".to_owned(), Step::pointer);
             let (name, path) = (escaped_short(name.as_bytes()), escaped_short(path.as_bytes()));
             let message = format!("duplicate key \"{name}\" in the object at {path}");
             self.reader.result.add_fault(&code::JSON_DUPLICATE_KEY, None, message);
@@ -196,12 +251,12 @@ impl<'de> Visitor<'de> for Node<'_, '_, '_> {
     }
 
     fn visit_i64<E>(self, value: i64) -> Result<(), E> {
-        self.finish(JsonValue::Number(&value.to_string()));
+        self.finish_integer(value);
         Ok(())
     }
 
     fn visit_u64<E>(self, value: u64) -> Result<(), E> {
-        self.finish(JsonValue::Number(&value.to_string()));
+        self.finish_integer(value);
         Ok(())
     }
 
@@ -237,16 +292,13 @@ impl<'de> Visitor<'de> for Node<'_, '_, '_> {
     }
 
     fn visit_map<A: MapAccess<'de>>(mut self, mut object: A) -> Result<(), A::Error> {
-        // Only hashes of the names are kept. A collision is unlikely unless an object has about 2^32 members.
-        let mut known = HashSet::new();
+        let mut known = KnownKeys::default();
         let mut length: usize = 0;
-        while let Some(name) = object.next_key::<String>()? {
-            let mut hasher = DefaultHasher::new();
-            name.hash(&mut hasher);
-            if !known.insert(hasher.finish()) {
-                self.report_duplicate(&name);
+        while let Some(key) = object.next_key::<Key<'de>>()? {
+            if !known.insert(&key) {
+                self.report_duplicate(&key.0);
             }
-            self.read_child(Some(&name), length, |node| object.next_value_seed(node))?;
+            self.read_child(Some(&key.0), length, |node| object.next_value_seed(node))?;
             length = length.checked_add(1).ok_or_else(|| A::Error::custom("number of members out of range"))?;
         }
         self.finish(JsonValue::Object(length));

@@ -20,14 +20,10 @@ fn problems(lines: &[&str]) -> Vec<String> {
         let size = |at: usize| words.get(at).map(|size| size.parse().unwrap());
         if words[0] == "D" {
             let definition = Definition { name: words[1].to_owned(), size: size(2), ..Definition::default() };
-            graph.define(path.as_bytes(), &definition, false);
+            graph.define(&definition, false);
         } else if words[0] == "L" {
             let scope = Some(words[2].to_owned());
-            graph.define(
-                path.as_bytes(),
-                &Definition { name: words[1].to_owned(), scope, ..Definition::default() },
-                false,
-            );
+            graph.define(&Definition { name: words[1].to_owned(), scope, ..Definition::default() }, false);
         } else {
             let severity = match words[3] {
                 "-" => None,
@@ -166,11 +162,11 @@ fn increments_need_the_previous_one_after_the_latest_full_backup() {
         for (first, last) in [(4_u64, 6_u64), (7, 8), (10, 12)] {
             let (previous, name) = ((first - 1).to_string(), last.to_string());
             graph.refer(b"", &Reference { name: previous, needed_after: Some(first), ..Reference::default() });
-            graph.define(b"", &Definition { name, ..Definition::default() }, false);
+            graph.define(&Definition { name, ..Definition::default() }, false);
         }
         for last in full {
             let definition = Definition { name: last.to_string(), full_up_to: Some(*last), ..Definition::default() };
-            graph.define(b"", &definition, false);
+            graph.define(&definition, false);
         }
         graph.finish(9).unwrap().into_iter().map(|broken| broken.name).collect::<Vec<_>>()
     };
@@ -204,12 +200,12 @@ fn items_take_little_memory() {
     for image in 0..1_000 {
         let manifest = digest("manifest", image);
         let path = format!("docker/registry/v2/blobs/sha256/{}/{manifest}/data", &manifest[..2]);
-        graph.define(path.as_bytes(), &Definition { name: manifest.clone(), ..Definition::default() }, false);
+        graph.define(&Definition { name: manifest.clone(), ..Definition::default() }, false);
         for layer in 0..8 {
             let name = digest("layer", image * 8 + layer);
-            graph.define(b"layer", &Definition { name: name.clone(), ..Definition::default() }, false);
+            graph.define(&Definition { name: name.clone(), ..Definition::default() }, false);
             let scope = Some("library/app".to_owned());
-            graph.define(b"link", &Definition { name: name.clone(), scope, ..Definition::default() }, false);
+            graph.define(&Definition { name: name.clone(), scope, ..Definition::default() }, false);
             let parent = Some(manifest.clone());
             graph.refer(path.as_bytes(), &Reference { name, parent, ..Reference::default() });
         }
@@ -229,8 +225,8 @@ fn nothing_is_missing_past_the_limit() {
     let limits = Limits::default().adjusted(|limits| limits.references = 2);
     let mut graph = ReferenceGraph::new(&limits);
     graph.refer(b"a", &Reference { name: "b".to_owned(), ..Reference::default() });
-    graph.define(b"c", &Definition { name: "b".to_owned(), ..Definition::default() }, false);
-    graph.define(b"c", &Definition { name: "d".to_owned(), ..Definition::default() }, false);
+    graph.define(&Definition { name: "b".to_owned(), ..Definition::default() }, false);
+    graph.define(&Definition { name: "d".to_owned(), ..Definition::default() }, false);
     assert_eq!(graph.finish(1).unwrap_err().code.id, "limit/reached");
     // 400 references fit, but not the 40,000 steps to follow them.
     let limits = Limits::default().adjusted(|limits| limits.references = 1_000);

@@ -21,9 +21,9 @@ use std::borrow::Cow;
 use std::collections::{BTreeSet, HashMap};
 
 use veritar_core::code::{self, Code, Severity};
-use veritar_core::{FindingKind, HashIndex, Limits, escaped, to_u64, to_usize};
+use veritar_core::{FindingKind, HashIndex, KeyHash, Limits, escaped, to_u64, to_usize};
 
-use crate::evidence::{Definition, Need, Reference};
+use crate::evidence::{Definition, Need, Reference, UniqueValue};
 use crate::registry;
 use crate::result::ContentFault;
 use first_problems::KeptProblem;
@@ -33,6 +33,9 @@ use texts::{TextId, Texts};
 
 /// Long texts count towards the limit once for each piece of this length.
 const TEXT_BYTES_PER_ITEM: usize = 64;
+
+/// Few graphs have more kinds of references. Comparing with these is faster than hashing.
+const USUAL_KINDS: usize = 8;
 
 /// Index in [`ReferenceGraph::names`].
 type NameId = u32;
@@ -60,7 +63,8 @@ pub struct ReferenceGraph {
     edges: Vec<Edge>,
     /// The names that are linked into a scope, each encoded by [`link_key`].
     links: Vec<u64>,
-    /// Some names must be unique. If a member defines such a name again, the member's path and the name are added here.
+    unique_values: HashIndex<()>,
+    /// The path of each member that repeats a unique value, and the name of that value.
     duplicates: Vec<(TextId, TextId)>,
     /// The number of the latest change that any full backup contains.
     full_up_to: u64,
@@ -182,10 +186,10 @@ impl ReferenceGraph {
         self.kept
     }
 
-    /// Adds a definition by the member at `path`. If a name is defined several times, the first definition is used.
+    /// Adds the definition of a name. If a name is defined several times, the first definition is used.
     /// `is_damaged` means that the content of the member has errors.
-    pub fn define(&mut self, path: &[u8], definition: &Definition, is_damaged: bool) {
-        let Definition { name, namespace, size, scope, is_manifest, is_unique, full_up_to } = definition;
+    pub fn define(&mut self, definition: &Definition, is_damaged: bool) {
+        let Definition { name, namespace, size, scope, is_manifest, full_up_to } = definition;
         self.full_up_to = self.full_up_to.max(full_up_to.unwrap_or_default());
         let Some(id) = self.name_id(namespace, name, NameText::Discard) else { return };
         if let Some(scope) = scope {
@@ -202,8 +206,14 @@ impl ReferenceGraph {
             known.is_defined = true;
             known.is_manifest = *is_manifest;
             known.is_damaged = is_damaged;
-        } else if *is_unique && let (Some(path), Some(name)) = (self.store_path(path), self.store_text(name.as_bytes()))
-        {
+        }
+    }
+
+    /// Adds a value of the member at `path` that no other member may have.
+    pub fn add_unique(&mut self, path: &[u8], UniqueValue { name, hash }: &UniqueValue) {
+        if self.is_limit_reached || self.unique_values.insert(*hash, ()).is_none() {
+            self.reserve(0);
+        } else if let (Some(path), Some(name)) = (self.store_path(path), self.store_text(name.as_bytes())) {
             self.duplicates.push((path, name));
         }
     }
@@ -256,7 +266,7 @@ impl ReferenceGraph {
 
     /// Returns the ID of a name, and adds the name if it is new. Returns `None` if that exceeds the limit.
     fn name_id(&mut self, namespace: &[u8], name: &str, name_text: NameText) -> Option<NameId> {
-        let hash = self.name_ids.hash((namespace, name));
+        let hash = KeyHash::of((namespace, name));
         let id = match self.name_ids.get(hash) {
             Some(id) => NameId::from_ne_bytes(id),
             None => {
@@ -284,8 +294,12 @@ impl ReferenceGraph {
 
     fn kind_id(&mut self, reference: &Reference) -> Option<u32> {
         let Reference { severity, need, must_be_manifest, must_be_linked, must_be_complete, .. } = *reference;
-        let role = reference.role.clone();
-        let kind = EdgeKind { role, severity, need, must_be_manifest, must_be_linked, must_be_complete };
+        let mut kind = EdgeKind { role: "".into(), severity, need, must_be_manifest, must_be_linked, must_be_complete };
+        let is_same = |known: &EdgeKind| known.role == reference.role && EdgeKind { role: "".into(), ..*known } == kind;
+        if let Some(index) = self.kinds.iter().take(USUAL_KINDS).position(is_same) {
+            return index.try_into().ok();
+        }
+        kind.role = reference.role.clone();
         if let Some(id) = self.kind_ids.get(&kind) {
             return Some(*id);
         }
@@ -318,7 +332,8 @@ impl ReferenceGraph {
             return Some(*last_id);
         }
         let id = self.store_text(path)?;
-        self.last_path = (path.to_vec(), id);
+        path.clone_into(&mut self.last_path.0);
+        self.last_path.1 = id;
         Some(id)
     }
 
@@ -347,6 +362,7 @@ impl ReferenceGraph {
         self.lower_unused();
         // No more names are looked up, so the memory of the index can be released before the search.
         self.name_ids = HashIndex::default();
+        self.unique_values = HashIndex::default();
         let image_problems = self.find_image_problems();
 
         let limit = self.limit;

@@ -47,8 +47,8 @@ impl LinkProbe {
     fn new(input: &ProbeInput<'_>) -> Self {
         let path = LinkPath::parse(input.path);
         // The name is not shortened, because two long names with the same beginning are different scopes.
-        let repository = escaped(path.repository);
-        let scope = format!("repository {repository}");
+        let repository = escaped(path.repository).to_string();
+        let scope = ["repository ", &repository].concat();
         let tag = path.tag.map(|tag| format!("tag {repository}:{}", escaped(tag)));
         let namespace = storage_root(input.path);
         let path_digest = path.digest.map(str::to_owned);
@@ -58,7 +58,7 @@ impl LinkProbe {
     /// Returns the evidence that follows from the path alone: the link makes a blob available in its repository, or it
     /// belongs to a tag.
     fn evidence(&self) -> Option<Evidence> {
-        let blob = || Some(format!("sha256:{}", self.path_digest.as_ref()?));
+        let blob = || Some(["sha256:", self.path_digest.as_ref()?].concat());
         let (name, scope) = match self.kind {
             // A link under `_layers` serves any blob, even a manifest. Registry 2.1.0 linked manifests there, and all
             // later versions still find them.
@@ -91,7 +91,7 @@ impl LinkProbe {
         let must_be_manifest = is_tag || self.kind == LinkKind::Revision;
         Some(Evidence::Reference(Reference {
             role: role.into(),
-            name: format!("sha256:{digest}"),
+            name: ["sha256:", digest].concat(),
             namespace: self.namespace.clone(),
             severity,
             scope: must_be_manifest.then(|| self.scope.clone()),

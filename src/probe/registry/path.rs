@@ -3,11 +3,19 @@
 //! All content is in *blobs*, which are files that are stored under their digest. A *manifest* is a blob that lists the
 //! parts of an image. Small *link* files below `repositories` assign blobs to repositories and manifests to tags.
 
-use veritar_core::{base_name, escaped, from_hex, normalized, parent_path};
+use smallvec::SmallVec;
+use veritar_core::{base_name, escaped, from_hex, is_lower_hex, normalized, parent_path};
+
+/// Splits a path at its slashes. Usual paths need no allocation.
+fn components(path: &[u8]) -> SmallVec<[&[u8]; 24]> {
+    let mut start = 0;
+    let ends = memchr::memchr_iter(b'/', path).chain([path.len()]);
+    ends.map(|end| &path[std::mem::replace(&mut start, end + 1)..end]).collect()
+}
 
 /// Checks that `text` is a SHA-256 as registries write it: 64 lower-case hexadecimal digits.
 pub(crate) fn parse_digest(text: &[u8]) -> Option<&str> {
-    let is_digest = text.len() == 64 && text.iter().all(|byte| matches!(byte, b'0'..=b'9' | b'a'..=b'f'));
+    let is_digest = text.len() == 64 && is_lower_hex(text);
     if is_digest { std::str::from_utf8(text).ok() } else { None }
 }
 
@@ -66,7 +74,7 @@ pub(crate) fn tagged_image(path: &[u8]) -> Option<String> {
 /// Returns the root directory of the storage that holds the blob or link at `path`. An archive may hold several.
 pub(super) fn storage_root(path: &[u8]) -> Vec<u8> {
     let path = normalized(path);
-    let components: Vec<&[u8]> = path.split(|byte| *byte == b'/').collect();
+    let components = components(&path);
     let root = match components.as_slice() {
         [root @ .., b"blobs", _, _, _, b"data"] => root,
         // The root ends before `repositories`, but other directories may have that name as well. So the usual sequence
@@ -110,7 +118,7 @@ pub(super) struct LinkPath<'a> {
 
 impl<'a> LinkPath<'a> {
     pub(super) fn parse(path: &'a [u8]) -> Self {
-        let mut components: Vec<&[u8]> = path.split(|byte| *byte == b'/').collect();
+        let mut components = components(path);
         let _file_name = components.pop();
         let digest = match components.as_slice() {
             [.., b"sha256", digest] => parse_digest(digest),

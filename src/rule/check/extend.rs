@@ -14,6 +14,7 @@ use super::{Checker, RULES, RuleTable, unused};
 use crate::catalog::{ARCHIVE_ONLY, find_built_in};
 use crate::kind::RuleKind;
 use crate::parse::RuleSetResolver;
+use crate::references::ReferencePart;
 use crate::set::{RootRule, RuleSetContent};
 use crate::table::TableReader;
 
@@ -83,6 +84,7 @@ impl Checker<'_> {
         self.sort_rules();
         let dependent = self.remove_dependent();
         self.check_inherited_detect();
+        self.link_entries_to_relations();
 
         let is_requirement =
             |kind: &RuleKind| matches!(kind, RuleKind::Entry(_) | RuleKind::Forbidden(_) | RuleKind::Sequence(_));
@@ -112,6 +114,17 @@ impl Checker<'_> {
         }
         let (warnings, _) = warnings.into_list(self.file_text);
         Some(RuleSetContent { file_name: name.to_owned(), text: self.file_text.to_owned(), warnings, ..self.set })
+    }
+
+    fn link_entries_to_relations(&mut self) {
+        let relations: Vec<_> = self.set.relations().map(|(index, relation)| (index, relation.clone())).collect();
+        for rule in &mut self.set.rules {
+            if let RuleKind::Entry(entry) = &mut rule.kind {
+                let naming = relations.iter().filter(|(_, relation)| relation.names(&rule.id));
+                entry.relations =
+                    naming.map(|(index, relation)| (*index, ReferencePart::of(&rule.id, relation))).collect();
+            }
+        }
     }
 
     /// Sorts the rules by kind, in the order of [`RULES`]. All relations count as one kind. The sort is stable, so

@@ -5,7 +5,7 @@
 //! differently. The *path index* holds the paths and types of everything that has been extracted so far.
 
 use veritar_core::code::{self, Severity};
-use veritar_core::{Entry, EntryKind, base_name, escaped_short, parent_path, to_u64};
+use veritar_core::{Entry, EntryKind, KeyHash, base_name, escaped_short, parent_path, to_u64};
 
 use super::ExtractionCheck;
 use super::findings::FindingTopic;
@@ -123,7 +123,7 @@ impl ExtractionCheck {
         destination.inside.iter().any(|place| {
             let directory = linked_directory(place.path(), after_link);
             let is_extraction_directory = directory.is_empty();
-            is_extraction_directory || self.paths.kind(self.paths.hash(directory)).is_some()
+            is_extraction_directory || self.paths.kind(KeyHash::of(directory)).is_some()
         })
     }
 
@@ -153,7 +153,7 @@ impl ExtractionCheck {
     fn add_linked_place(&mut self, place: &ExtractedPath, kind: EntryKind) -> bool {
         let path = place.path();
         let kind = if kind == EntryKind::Directory { PathKind::ImpliedDirectory } else { PathKind::LinkedFile };
-        let previous = self.paths.add_implied(self.paths.hash(path), kind);
+        let previous = self.paths.add_implied(KeyHash::of(path), kind);
         let is_replaced = matches!(previous, Previous::Kind(previous) if !previous.is_directory());
         // Hashing all parents takes time that is quadratic in the length of the path, so long paths are skipped.
         let is_short = to_u64(path.len()) <= self.max_path_bytes;
@@ -167,7 +167,7 @@ impl ExtractionCheck {
     fn add_implied_parents(&mut self, path: &[u8]) {
         let mut parent = parent_path(path);
         while !parent.is_empty() {
-            let previous = self.paths.add_implied(self.paths.hash(parent), PathKind::ImpliedDirectory);
+            let previous = self.paths.add_implied(KeyHash::of(parent), PathKind::ImpliedDirectory);
             if previous != Previous::Nothing {
                 break;
             }

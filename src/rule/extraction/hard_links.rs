@@ -84,8 +84,7 @@ impl ExtractionCheck {
     /// Checks that the target of a hard link is already in the index, and is not a directory. `target_paths` are the
     /// paths at which `target` may be found.
     fn check_hard_link_target(&mut self, entry: &Entry<'_>, target: &[u8], target_paths: &[Cow<'_, [u8]>]) {
-        let kinds: Vec<PathKind> =
-            target_paths.iter().filter_map(|path| self.paths.kind(self.paths.hash(path))).collect();
+        let kinds: Vec<PathKind> = target_paths.iter().filter_map(|path| self.paths.kind(KeyHash::of(path))).collect();
         let is_missing = kinds.is_empty();
         if is_missing {
             self.add_unresolved(entry, target);
@@ -106,7 +105,7 @@ impl ExtractionCheck {
         }
         if to_u64(self.unresolved.len()) < self.max_findings {
             let target_name = escaped_short(entry.link);
-            let link = UnresolvedLink { target: self.paths.hash(target), target_name, location: location(entry) };
+            let link = UnresolvedLink { target: KeyHash::of(target), target_name, location: location(entry) };
             self.unresolved.push(link);
         } else {
             self.unresolved_dropped = self.unresolved_dropped.saturating_add(1);

@@ -50,8 +50,8 @@ pub use path_watch::PathWatch;
 
 use veritar_core::code::{self, Severity};
 use veritar_core::{
-    Depth, Entry, EntryKind, Finding, Limits, Location, base_name, escaped_short, normalized, parent_path, split_path,
-    to_u64,
+    Depth, Entry, EntryKind, Finding, KeyHash, Limits, Location, base_name, escaped_short, normalized, parent_path,
+    split_path, to_u64,
 };
 
 use destination::Route;
@@ -89,6 +89,12 @@ pub struct ExtractionCheck {
     has_link_collision: bool,
 }
 
+impl Default for ExtractionCheck {
+    fn default() -> Self {
+        Self::new(&Limits::default(), None)
+    }
+}
+
 impl ExtractionCheck {
     /// Creates a check for an empty extraction directory. `now` is in seconds since 1970. Without it, modification
     /// times in the future are not reported.
@@ -119,11 +125,7 @@ impl ExtractionCheck {
 
     /// Checks the next member.
     pub fn entry(&mut self, entry: &Entry<'_>) {
-        self.entry_at(entry, &normalized(entry.path));
-    }
-
-    /// Checks the next member, for callers that have already computed its [`normalized`] path.
-    pub fn entry_at(&mut self, entry: &Entry<'_>, path: &[u8]) {
+        let path = &*normalized(entry.path);
         let unsafe_reason = unsafe_reason(entry.path);
         if let Some(reason) = unsafe_reason {
             self.report(FindingTopic::UnsafePath, &code::ENTRY_UNSAFE_PATH, entry, reason);
@@ -137,13 +139,14 @@ impl ExtractionCheck {
         };
         let (parent, name) = split_path(path);
         self.members.check(entry, name);
-        let previous = self.paths.add_member(self.paths.hash(path), kind);
+        let hash = KeyHash::of(path);
+        let previous = self.paths.add_member(hash, kind);
         self.check_duplicate(entry, path, kind, previous);
         // A path is checked for collisions when a member first names it, either as its own path or as a parent. A
         // `LinkedFile` is in the index only because a link led there, so no member has named that path yet.
         let is_newly_named = matches!(previous, Previous::Nothing | Previous::Kind(PathKind::LinkedFile));
         if is_newly_named {
-            self.check_collision(entry, path);
+            self.check_collision(entry, path, hash);
         }
         if path.is_empty() {
             return;
@@ -291,9 +294,10 @@ impl ExtractionCheck {
         let mut directory = if is_checked { parent } else { &[] };
         // Walk up to the first parent that is already known. Its own parents were checked when it was added.
         while !directory.is_empty() {
-            match self.paths.add_implied(self.paths.hash(directory), PathKind::ImpliedDirectory) {
+            let hash = KeyHash::of(directory);
+            match self.paths.add_implied(hash, PathKind::ImpliedDirectory) {
                 Previous::Nothing => {
-                    self.check_collision(entry, directory);
+                    self.check_collision(entry, directory, hash);
                     let name = base_name(directory);
                     self.members.check_name(entry, name);
                 }
@@ -330,7 +334,7 @@ impl ExtractionCheck {
             // paths must then be resolved both with and without the link.
             let is_not_symlink = |kind| kind != PathKind::Symlink;
             let is_occupied = matches!(previous, Previous::Kind(kind) if is_not_symlink(kind))
-                || self.paths.kind(self.paths.hash(place.path())).is_some_and(is_not_symlink);
+                || self.paths.kind(KeyHash::of(place.path())).is_some_and(is_not_symlink);
             self.symlinks.add(place, entry.link, is_occupied);
             self.leave_plain_directory(place.path());
             let target = self.resolve_link(place, entry.link);
@@ -353,9 +357,9 @@ impl ExtractionCheck {
     }
 
     /// Checks whether macOS or Windows would treat a new path as equal to an earlier one.
-    fn check_collision(&mut self, entry: &Entry<'_>, path: &[u8]) {
-        if let Some(collision) = self.paths.find_collision(path) {
-            let kind = |path: &[u8]| self.paths.kind(self.paths.hash(path));
+    fn check_collision(&mut self, entry: &Entry<'_>, path: &[u8], hash: KeyHash) {
+        if let Some(collision) = self.paths.find_collision(path, hash) {
+            let kind = |path: &[u8]| self.paths.kind(KeyHash::of(path));
             let is_with_link = !matches!(&collision, Collision::With(other) if kind(other) != Some(PathKind::Symlink));
             self.has_link_collision |= is_with_link && kind(path).is_some_and(PathKind::is_directory);
             self.collisions.add(entry, || match collision {

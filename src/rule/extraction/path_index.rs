@@ -87,10 +87,6 @@ impl PathIndex {
         self.kinds.len()
     }
 
-    pub(super) fn hash(&self, path: &[u8]) -> KeyHash {
-        self.kinds.hash(path)
-    }
-
     pub(super) fn kind(&self, path: KeyHash) -> Option<PathKind> {
         self.kinds.get(path)
     }
@@ -121,18 +117,18 @@ impl PathIndex {
     }
 
     /// Adds the folded form of a new path. Returns an earlier path with the same folded form, if there is one.
-    pub(super) fn find_collision(&mut self, path: &[u8]) -> Option<Collision> {
+    pub(super) fn find_collision(&mut self, path: &[u8], hash: KeyHash) -> Option<Collision> {
         if is_folded(path) {
             // A path such as `readme` is its own folded form, which `kinds` already holds. It can only collide with a
             // path that had to be folded, such as `README`.
             if self.text_positions.is_empty() {
                 return None;
             }
-            return self.collision_with_unfolded(self.text_positions.hash(path));
+            return self.collision_with_unfolded(hash);
         }
 
         let form = folded(path);
-        let form_hash = self.text_positions.hash(&form);
+        let form_hash = KeyHash::of(&form);
         let collision = self.collision_with_unfolded(form_hash);
         let is_new_form = collision.is_none();
         if is_new_form && self.text_positions.len() < self.max_paths {
@@ -141,7 +137,7 @@ impl PathIndex {
         }
 
         // `README` also collides with an earlier `readme`. That path needed no folding, so it is only in `kinds`.
-        let is_form_an_earlier_path = form != path && self.kind(self.hash(&form)).is_some();
+        let is_form_an_earlier_path = form != path && self.kind(form_hash).is_some();
         if is_form_an_earlier_path { Some(Collision::With(form)) } else { collision }
     }
 

@@ -65,7 +65,7 @@ impl Verifier<'_> {
     }
 
     pub(super) fn end_content_check(&mut self, is_complete: bool) {
-        let is_awaited = self.current.requests.iter().any(ProbeRequest::is_requested_by_rule);
+        let is_awaited = self.rows.is_reading || self.current.requests.iter().any(ProbeRequest::is_requested_by_rule);
         if is_complete
             && !is_awaited
             && let Some(member) = self.content_check.defer()

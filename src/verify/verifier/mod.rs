@@ -8,6 +8,7 @@
 
 mod contents;
 mod early_files;
+mod rows;
 mod selection;
 mod sink;
 mod stated_digest;
@@ -38,6 +39,7 @@ use crate::secret_members::SecretMembers;
 use crate::survey::{Survey, SurveyRequest};
 use contents::MemberPlace;
 use early_files::{EarlyFiles, Pass};
+use rows::RowQueue;
 use stated_digest::digest_fault;
 
 pub(crate) use selection::{ListComparison, SelectionVerifier};
@@ -88,6 +90,7 @@ pub(crate) struct Verifier<'s> {
     limits: Limits,
     restore_time: Option<i64>,
     probes: ProbeRunner,
+    rows: RowQueue,
     content_check: ContentCheck<'s>,
     /// Selects the members that `content_check` checks.
     content_filter: PathFilter,
@@ -133,14 +136,12 @@ struct PendingMember {
 }
 
 /// The data that waits for the digest of a member. Digests arrive in order, so it is at the front of its queue by then.
-#[derive(Clone, Copy, Default, PartialEq, Eq)]
-enum Waiting {
-    #[default]
-    Nothing,
+#[derive(Clone, Copy, Default)]
+struct Waiting {
     /// An element of [`Verifier::pending`].
-    ProbeResults,
+    probe_results: bool,
     /// An element of [`Verifier::early_files`].
-    EarlyFile,
+    early_file: bool,
 }
 
 /// The member that is being read.
@@ -149,7 +150,7 @@ struct CurrentMember {
     requests: Vec<ProbeRequest>,
     path: Vec<u8>,
     offset: u64,
-    /// Anything but [`Waiting::Nothing`] needs a digest of the content, even if the options ask for none.
+    /// Whatever waits needs a digest of the content, even if the options ask for none.
     waiting: Waiting,
 }
 
@@ -164,7 +165,7 @@ struct ProbedMember {
 
 impl<'s> Verifier<'s> {
     pub(crate) fn new(
-        evaluator: RuleEvaluator,
+        mut evaluator: RuleEvaluator,
         verifying: &VerifyOptions,
         limits: Limits,
         secrets: &'s mut dyn SecretProvider,
@@ -180,6 +181,9 @@ impl<'s> Verifier<'s> {
                 hasher.keep_large_batches();
             }
         }
+        let mut facts = FactCollector::new(is_single_file, reader.is_directory());
+        facts.census.set_threads(options.threads);
+        evaluator.set_threads(options.threads);
         Self {
             evaluator,
             inventory: MemberCounts::default(),
@@ -190,6 +194,7 @@ impl<'s> Verifier<'s> {
             hasher,
             file_digests: reader.digests_of_only_member(options.hashes | HashAlgorithms::SHA256),
             only_member: None,
+            rows: RowQueue::new(workers.clone()),
             deferred: DeferredChecks::new(workers),
             content: ContentHasher::default(),
             lacks_digest: false,
@@ -204,7 +209,7 @@ impl<'s> Verifier<'s> {
             databases: DatabaseList::default(),
             survey: None,
             recorder: None,
-            facts: FactCollector::new(is_single_file, reader.is_directory()),
+            facts,
             purposes: MemberPurposes::default(),
             has_data: false,
             has_encrypted_members: false,
@@ -263,6 +268,7 @@ impl<'s> Verifier<'s> {
 
     pub(crate) fn finish(mut self) -> Result<Verified, Error> {
         self.finish_deferred_checks();
+        self.finish_rows();
         if let Some(member) = self.only_member.take() {
             self.add_digests(member, self.file_digests.as_ref().and_then(ArchiveDigests::digests));
         }
@@ -315,7 +321,7 @@ impl<'s> Verifier<'s> {
 
     /// Whether the content of the current member is passed to the hasher.
     fn is_hashing(&self) -> bool {
-        self.hashes.any() || self.current.waiting != Waiting::Nothing
+        self.hashes.any() || self.current.waiting.probe_results || self.current.waiting.early_file
     }
 
     /// Passes a member to the hasher, and processes the digests of earlier members that have become ready.
@@ -382,12 +388,11 @@ impl<'s> Verifier<'s> {
             blobs.add_stored(blob, digests.and_then(|digests| digests.sha256));
         }
 
-        match member.waiting {
-            Waiting::Nothing => {}
-            Waiting::ProbeResults => self.complete_probe_results(digests),
-            Waiting::EarlyFile => {
-                self.early_files.add_digest(digests.and_then(|all| all.sha256), self.evaluator.files())
-            }
+        if member.waiting.probe_results {
+            self.complete_probe_results(digests);
+        }
+        if member.waiting.early_file {
+            self.early_files.add_digest(digests.and_then(|all| all.sha256), self.evaluator.files());
         }
     }
 
@@ -418,6 +423,7 @@ impl<'s> Verifier<'s> {
             Some((request, result))
         };
         let results = requests.into_iter().filter_map(check).collect();
+        self.finish_rows();
         let (path, offset) = (clipped_path(entry.path).to_vec(), entry.offset);
         self.pending.push_back(ProbedMember { path, offset, needs_digest: false, results });
         self.pass_results_on();

@@ -8,6 +8,7 @@ use veritar_io::{Chunk, touch_pages};
 use veritar_probe::DigestScope;
 
 use super::early_files::Pass;
+use super::rows::MAX_ROW_BYTES;
 use super::{CurrentMember, ProbedMember, Verifier, Waiting};
 use crate::duplicity::DELETED;
 
@@ -55,7 +56,12 @@ impl Sink for Verifier<'_> {
         let size = entry.content_bytes();
         self.secret_members.begin(entry.path, size.unwrap_or_default());
 
-        let mut requests = self.evaluator.take_probe_requests();
+        let is_early_file = size.is_some() && !self.probes.expects_checksums() && self.evaluator.take_precaution();
+        let mut requests = Vec::new();
+        match self.evaluator.row_probes() {
+            Some(probes) if entry.size <= MAX_ROW_BYTES.min(self.limits.probe_bytes) => self.rows.begin(entry, probes),
+            _ => requests = self.evaluator.take_probe_requests(),
+        }
         if self.is_size_unknown {
             // A digest at the end of the content cannot be located. The content check reports such a member as unread.
             requests.retain(|request| request.spec().kind.digest.is_none_or(|scope| scope.trailer_bytes() == 0));
@@ -70,22 +76,25 @@ impl Sink for Verifier<'_> {
         }
 
         let blob = self.blobs.as_mut().and_then(|blobs| blobs.begin(entry));
-        let is_early_file = self.evaluator.is_only_precaution(&requests) && !self.probes.expects_checksums();
-        if is_early_file && size.is_some() {
-            let pass = if blob.is_some() || self.evaluator.files().has_list() { Pass::First } else { self.early_pass };
-            self.early_files.begin(entry, pass);
-            self.current.waiting = if pass == Pass::First { Waiting::EarlyFile } else { Waiting::Nothing };
-            self.begin_hashing(entry, blob, (pass == Pass::First).then_some(DigestScope::WholeContent));
-            return MemberAction::Read;
-        }
         if !requests.is_empty() {
             self.begin_probes(entry, size.unwrap_or_default(), &requests);
         }
 
-        let blob_scope = (blob.is_some() && size.is_some()).then_some(DigestScope::WholeContent);
-        // Each member is hashed once, with a scope that serves all its probes and the list of blobs.
-        let digest_scope = requests.iter().filter_map(|request| request.spec().kind.digest).chain(blob_scope).max();
-        self.current.waiting = if digest_scope.is_some() { Waiting::ProbeResults } else { Waiting::Nothing };
+        // Each member is hashed once, with a scope that serves its probes, the list of blobs and the checksum lists.
+        let mut digest_scope = requests.iter().filter_map(|request| request.spec().kind.digest).max();
+        let is_blob = blob.is_some() && size.is_some();
+        let mut waiting = Waiting { probe_results: digest_scope.is_some() || is_blob, early_file: false };
+        if is_early_file {
+            let may_be_list = requests.iter().any(|request| !request.is_requested_by_rule());
+            let is_hashed_now = waiting.probe_results || may_be_list || self.evaluator.files().has_list();
+            let pass = if is_hashed_now { Pass::First } else { self.early_pass };
+            self.early_files.begin(entry, pass);
+            waiting.early_file = pass == Pass::First;
+        }
+        if is_blob || waiting.early_file {
+            digest_scope.get_or_insert(DigestScope::WholeContent);
+        }
+        self.current.waiting = waiting;
         self.current.requests = requests;
         self.begin_hashing(entry, blob, digest_scope);
 
@@ -114,6 +123,7 @@ impl Sink for Verifier<'_> {
             changes.add_data(&chunk.bytes);
         }
         self.probes.data(&chunk.bytes);
+        self.rows.data(&chunk.bytes);
         self.early_files.data(&chunk.bytes);
         self.content_check.data(&chunk.bytes);
         if let Some(blobs) = &mut self.blobs {
@@ -179,8 +189,12 @@ impl Sink for Verifier<'_> {
         }
 
         let CurrentMember { requests, path, offset, waiting } = std::mem::take(&mut self.current);
-        let needs_digest = waiting == Waiting::ProbeResults;
+        if self.rows.is_reading {
+            self.end_row(is_complete);
+        }
+        let needs_digest = waiting.probe_results;
         if needs_digest || !requests.is_empty() {
+            self.finish_rows();
             let mut results: Vec<_> = requests.into_iter().zip(self.probes.end(is_complete)).collect();
             self.content_check.end_probes(&mut results);
             for (_, result) in &results {

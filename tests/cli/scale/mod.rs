@@ -2,6 +2,7 @@
 
 mod checksums;
 mod losses;
+mod rows;
 mod skipped;
 
 use serde_json::Value;

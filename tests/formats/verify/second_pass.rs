@@ -20,11 +20,14 @@ fn without_digests(threads: usize) -> VerifyOptions {
     options
 }
 
-/// Verifies a file with and without the digests of its members, and returns the first outcome.
+/// Verifies a file with and without digests of its members, on different numbers of threads. Returns the first outcome.
 pub(super) fn verify_both_ways(path: &Path, secrets: &mut KnownSecrets) -> Outcome {
     let hashed = verify(path, &options(1), secrets).unwrap();
     let unhashed = verify(path, &without_digests(2), secrets).unwrap();
     assert_eq!(unhashed, Outcome { content: None, ..hashed.clone() }, "{}", path.display());
+    if support::by_tier(false, true) {
+        assert_eq!(verify(path, &options(8), secrets).unwrap(), hashed, "{}", path.display());
+    }
     hashed
 }
 

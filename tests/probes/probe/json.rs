@@ -267,9 +267,7 @@ fn documents_have_a_unique_value() {
     let key = |document: &str| {
         let result = json(document.as_bytes(), &[("unique", &["/pk", "/id", ""])]);
         assert_eq!(codes(&result), [""; 0], "{document}");
-        let [Evidence::Definition(definition)] = &result.evidence[..] else { panic!("{:?}", result.evidence) };
-        assert!(definition.is_unique);
-        (definition.name.clone(), definition.namespace.clone())
+        format!("{:?}", result.unique.unwrap())
     };
     // The order and the other members do not matter.
     assert_eq!(key(r#"{"pk":"a","id":1}"#), key(r#"{"id":2,"pk":"a"}"#));

@@ -5,6 +5,7 @@ pub mod databases;
 pub mod dtr;
 pub mod duplicity;
 pub mod images;
+pub mod large_registry;
 pub mod successors;
 pub mod swarm;
 pub mod ucp;

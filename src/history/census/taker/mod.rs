@@ -5,7 +5,7 @@ mod unreadable;
 
 use std::collections::{BTreeMap, HashMap};
 
-use veritar_core::{TableSizes, normalized};
+use veritar_core::{TableSizes, base_name, normalized, split_path};
 
 use super::database::DatabaseSize;
 use super::fingerprint::Fingerprint;
@@ -111,20 +111,25 @@ impl CensusTaker {
         self.add_unread(path);
     }
 
+    /// Whether [`Self::add_unread`] has any effect for this file.
+    pub fn counts_unread(path: &[u8]) -> bool {
+        may_hold_items(&String::from_utf8_lossy(base_name(&normalized(path))))
+    }
+
     /// Says that the content of a file is unknown.
     pub fn add_unread(&mut self, path: &[u8]) {
+        if !Self::counts_unread(path) {
+            return;
+        }
         let path = normalized(path);
         if let Some(shadowed) = self.named.as_mut().and_then(|named| named.shadowed_for(&path)) {
             shadowed.add_unread(&path);
         }
         let (directory, name) = split_path(&path);
-        let name = String::from_utf8_lossy(name);
-        if may_hold_items(&name) {
-            self.place.move_to(directory);
-            let item = Item { kind: ItemKind::Unread, ..Item::default() };
-            let census = Census { items: BTreeMap::from([(String::new(), item)]), ..Census::default() };
-            self.add_below(&name, i64::MIN, &census);
-        }
+        self.place.move_to(directory);
+        let item = Item { kind: ItemKind::Unread, ..Item::default() };
+        let census = Census { items: BTreeMap::from([(String::new(), item)]), ..Census::default() };
+        self.add_below(&String::from_utf8_lossy(name), i64::MIN, &census);
     }
 
     /// Says that a file has no content. If it is the newest of several dumps, the older ones must not stand in for it.
@@ -252,11 +257,4 @@ impl CensusTaker {
         }
         (census, self.volatile_bytes)
     }
-}
-
-/// Returns the directory and the file name.
-fn split_path(path: &[u8]) -> (&[u8], &[u8]) {
-    let mut parts = path.rsplitn(2, |byte| *byte == b'/');
-    let name = parts.next().unwrap_or_default();
-    (parts.next().unwrap_or_default(), name)
 }

@@ -2,7 +2,7 @@
 
 use std::borrow::Cow;
 
-use veritar_core::{EntryKind, HashIndex, Timestamp};
+use veritar_core::{EntryKind, HashIndex, KeyHash, Timestamp};
 
 use super::member::{ComparedMember, Owner};
 
@@ -66,14 +66,14 @@ impl MemberTable {
             is_removed: false,
             sha256: member.sha256.unwrap_or_default(),
         });
-        let replaced = self.by_path.insert(self.by_path.hash(&*member.path), index.to_ne_bytes());
+        let replaced = self.by_path.insert(KeyHash::of(&*member.path), index.to_ne_bytes());
         self.mark_removed(replaced);
         true
     }
 
     /// Returns the index of `owner` in `self.owners`, and adds it if it is new.
     fn owner_index(&mut self, owner: &Owner<'_>) -> u32 {
-        let hash = self.owner_indexes.hash((owner.uid, owner.gid, &*owner.uname, &*owner.gname));
+        let hash = KeyHash::of((owner.uid, owner.gid, &*owner.uname, &*owner.gname));
         if let Some(index) = self.owner_indexes.get(hash) {
             return u32::from_ne_bytes(index);
         }
@@ -100,7 +100,7 @@ impl MemberTable {
 
     /// Returns the index of the member at `path`.
     pub(crate) fn find(&self, path: &[u8]) -> Option<u32> {
-        let index = u32::from_ne_bytes(self.by_path.get(self.by_path.hash(path))?);
+        let index = u32::from_ne_bytes(self.by_path.get(KeyHash::of(path))?);
         let record = self.records.get(index as usize)?;
         if record.is_removed { None } else { Some(index) }
     }

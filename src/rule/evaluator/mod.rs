@@ -9,11 +9,15 @@
 //! them and passes the results back. The caller also runs the *automatic content check*, which needs no rule and
 //! chooses a probe by the type of the file.
 
+mod matching;
+mod similar_files;
+
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use veritar_core::code::Severity;
 use veritar_core::{ChecksumAlgorithm, Depth, Entry, EntryKind, Limits, Secret, composed, normalized};
+use veritar_io::HeaderStage;
 use veritar_probe::{
     ArchiveFiles, BackupPart, CheckedContent, ContentResults, IncidentalLists, MemberEvidence, ProbeResult, ProbeSpec,
     member_probe,
@@ -23,19 +27,23 @@ use crate::content_index::ContentIndex;
 use crate::directory::SidecarPatterns;
 use crate::evaluation::RuleSelection;
 use crate::extraction::ExtractionCheck;
-use crate::kind::{Relation, Rule, RuleKind};
-use crate::matcher::{Matches, PatternMatch};
+use crate::kind::{Relation, Rule};
+use crate::matcher::PatternMatch;
 use crate::overlaps::Overlaps;
 use crate::parent_directory::ParentDirectory;
 use crate::path_matchers::PathMatchers;
 use crate::pattern::Target;
-use crate::probe_request::{MAX_PROBES, ProbeRequest, ProbedRule, Purpose, request_probe};
+use crate::probe_request::{ProbeRequest, ProbedMember, ProbedRule, Purpose, requesting_sets};
+use crate::references::Delivery;
 use crate::relations::shrink_raft_files;
 use crate::role::{Candidates, Role};
 use crate::roots::{RootId, Roots, TOP};
-use crate::selection::{TopLevelNames, is_recognised, is_ruled_out};
+use crate::selection::{TopLevelNames, is_recognised};
 use crate::set::RuleSet;
-use crate::set_state::{SetState, violation};
+use crate::set_state::SetState;
+use similar_files::SimilarFiles;
+
+pub use similar_files::RowProbes;
 
 /// Evaluates the rules for one archive. Pass each member to [`Self::entry`], then call [`Self::finish`].
 pub struct RuleEvaluator {
@@ -53,7 +61,7 @@ pub struct RuleEvaluator {
     pub(crate) depth: Depth,
     pub(crate) limits: Limits,
     pub(crate) matchers: PathMatchers,
-    pub(crate) extraction: ExtractionCheck,
+    pub(crate) extraction: HeaderStage<ExtractionCheck>,
     pub(crate) names: TopLevelNames,
     /// The number of the current member, counted from 1. Sidecar files are numbered like members.
     last_number: u64,
@@ -61,8 +69,16 @@ pub struct RuleEvaluator {
     pub(crate) backup_time: Option<i64>,
     pub(crate) newest_member: Option<i64>,
     pub(crate) unlock_keys: Vec<Secret>,
-    /// The probes requested for the current member.
+    /// The probes requested for the current member, apart from `file_probe` and those of `similar`.
     probe_requests: Vec<ProbeRequest>,
+    /// Whether `file_probe` is requested for the current member.
+    needs_digests: bool,
+    /// The rules that have counted the current member.
+    counted_rules: Vec<ProbedRule>,
+    /// Present if the current member is one of several similar files.
+    similar: Option<SimilarFiles>,
+    /// The number of probe results so far.
+    deliveries: u64,
     /// The digests of the files, collected in case a rule set compares them with a checksum list.
     pub(crate) files: ArchiveFiles,
     /// The members that are named like checksum lists. Each is tagged with the claims on it.
@@ -139,7 +155,7 @@ impl RuleEvaluator {
             depth,
             limits: limits.clone(),
             matchers: PathMatchers::new(sets),
-            extraction: ExtractionCheck::new(limits, None),
+            extraction: HeaderStage::new(ExtractionCheck::new(limits, None), ExtractionCheck::entry),
             names: TopLevelNames::default(),
             last_number: 0,
             restore_time: None,
@@ -147,6 +163,10 @@ impl RuleEvaluator {
             newest_member: None,
             unlock_keys: Vec::new(),
             probe_requests: Vec::new(),
+            needs_digests: false,
+            counted_rules: Vec::new(),
+            similar: None,
+            deliveries: 0,
             files: ArchiveFiles::new(limits),
             lists: IncidentalLists::new(limits),
             file_probe: None,
@@ -209,7 +229,12 @@ impl RuleEvaluator {
 
     /// Sets the current time in seconds since 1970, to find members from the future.
     pub fn set_clock(&mut self, now: i64) {
-        self.extraction.set_now(now);
+        self.extraction.state().set_now(now);
+    }
+
+    /// Sets the number of threads that the user allows.
+    pub fn set_threads(&mut self, threads: usize) {
+        self.extraction.set_threads(threads);
     }
 
     /// Sets the time of the restore in seconds since 1970, to compute the age of the backup.
@@ -242,148 +267,46 @@ impl RuleEvaluator {
         let path = normalized(entry.path);
         self.names.add(&path, entry.kind);
         self.last_number = self.last_number.saturating_add(1);
-        self.extraction.entry_at(entry, &path);
+        self.extraction.add(entry);
         self.probe_requests.clear();
-        self.claims.clear();
+        self.needs_digests = false;
         if entry.mtime.seconds > 0 {
             self.newest_member = self.newest_member.max(Some(entry.mtime.seconds));
         }
 
         // A hard link to its own path only repeats an earlier member, so the rules must not count it again.
         if entry.is_link_to_itself(&path) {
-            return;
+            return self.end_similar_files();
         }
         // An empty path is the directory `./` itself, which no rule can match.
-        if !path.is_empty() {
+        if path.is_empty() {
+            self.end_similar_files();
+        } else {
             if let Some(contents) = &mut self.contents {
                 contents.add(entry, &path);
             }
-            if !matches!(self.parent, ParentDirectory::Absent) {
-                self.match_in_parent(entry, &path);
-            }
-            let has_new_detection = self.match_rules(entry, None, &path);
-            self.overlaps.add(self.claims.iter().map(|claim| claim.set));
-            if has_new_detection {
-                self.update_recognition_and_digests();
-            }
+            self.match_member(entry, &path);
         }
         self.request_checksums(entry, &path);
         self.request_list(entry, &path);
     }
 
-    /// Shows a member to the rule sets for UCP and DTR by its path in the parent directory of the backup.
-    fn match_in_parent(&mut self, entry: &Entry<'_>, path: &[u8]) {
-        for waiting in self.parent.search(entry, path) {
-            let directory = Entry::new(&waiting.path, EntryKind::Directory);
-            self.match_in_parent(&Entry { mode: waiting.mode, offset: waiting.offset, ..directory }, &waiting.path);
-            self.last_number = self.last_number.saturating_add(1);
-            self.probe_requests.clear();
-            self.claims.clear();
-        }
-
-        let Some((parent, rest)) = self.parent.split(path, entry.kind) else { return };
-        if self.follows_parent.is_empty() {
-            self.follows_parent = self.candidates.sets.iter().map(|set| may_apply_in_parent(set)).collect();
-        }
-        self.match_rules(entry, Some(parent), rest);
-    }
-
-    /// Matches a member against the patterns and regular expressions of the rule sets, and collects its claims and
-    /// probe requests. `path` is relative to `parent`, if there is one. Returns whether the member may have changed
-    /// which sets recognise the archive.
-    fn match_rules(&mut self, entry: &Entry<'_>, parent: Option<&[u8]>, path: &[u8]) -> bool {
-        let number = self.last_number;
-        let Self { candidates, roots, matchers, probe_requests, limits, claims, contents, follows_parent, .. } = self;
-        let sets = &candidates.sets;
-        let sees_member = |set: usize| parent.is_none() || follows_parent.get(set) == Some(&true);
-        // Patterns are stored in Unicode composed form, so the path must be in that form as well.
-        let composed_path = composed(path);
-        let matches = matchers.patterns.matches(&composed_path);
-
-        let mut has_new_detection = false;
-        for matched in matches.patterns.iter().filter(|matched| sees_member(matched.set)) {
-            let (Some(set), Some(roots)) = (sets.get(matched.set), roots.get_mut(matched.set)) else { continue };
-            // Only a real directory can be a root. A link with the same name cannot.
-            if matched.target == Target::Root && entry.kind != EntryKind::Directory {
-                continue;
-            }
-            let roots = roots.get_or_insert_with(|| Roots::new(set, limits));
-            let root_path = parent.unwrap_or_else(|| matches.root(matched));
-            let Some(root) = roots.at(root_path, set, limits) else {
-                if let Target::Detect(pattern) = matched.target {
-                    roots.add_dropped_match(root_path, set, pattern);
-                }
-                continue;
-            };
-
-            let mut counted_rule = None;
-            let mut is_new_detection = false;
-            roots.change(root, set, limits, |state| {
-                counted_rule = state.add_match(set, matched.target, entry, number);
-                is_new_detection = std::mem::take(&mut state.has_new_detection);
-            });
-            if is_new_detection {
-                has_new_detection |= note_detection(set, roots, root);
-            }
-
-            claims.extend(Claim::for_match(set, matched, root));
-
-            // Several patterns of a rule can match one member. Only the first match counts, and requests the probes.
-            let Some(index) = counted_rule else { continue };
-            let Some(&Rule { kind: ref rule, is_own, .. }) = set.rules.get(index) else { continue };
-            if is_own
-                && let (Some(rule), Some(contents), Some(state)) = (rule.entry(), &mut *contents, roots.get_mut(root))
-            {
-                state.contents.entry(index).or_default().add(rule, entry, &normalized(entry.path), contents);
-            }
-
-            let always_applies = candidates.needs_no_detection(matched.set);
-            let mut is_ruled_out = || roots.get_mut(root).is_some_and(|state| is_ruled_out(set, state));
-            if rule.probes().is_empty() || !can_be_probed(rule, entry) || (!always_applies && is_ruled_out()) {
-                continue;
-            }
-            for spec in rule.probes() {
-                let is_accepted =
-                    request_probe(probe_requests, spec, ProbedRule { set: matched.set, root, rule: index, is_own });
-                if !is_accepted {
-                    roots.change(root, set, limits, |state| state.add_skipped_probe(set, index, entry, MAX_PROBES));
-                }
-            }
-        }
-
-        for (set_index, rule) in matchers.expressions.matches(&composed_path).filter(|(set, _)| sees_member(*set)) {
-            let (Some(set), Some(roots)) = (sets.get(set_index), roots.get_mut(set_index)) else { continue };
-            let roots = roots.get_or_insert_with(|| Roots::new(set, limits));
-            for root in roots_of_member(&matches, set_index, set) {
-                if let Some(root) = roots.at(parent.unwrap_or(root), set, limits) {
-                    roots.change(root, set, limits, |state| state.apply_expression(set, rule, path, entry));
-                }
-            }
-        }
-        has_new_detection
-    }
-
     /// Requests the digests of a member, to compare them with checksums in the archive.
     fn request_checksums(&mut self, entry: &Entry<'_>, path: &[u8]) {
         self.files.begin_member(entry);
-        let Some(probe) = &self.file_probe else {
+        if self.file_probe.is_none() {
             if entry.kind.is_file() {
                 self.files.skip_file();
             }
             return;
-        };
+        }
         // Huge holes would take a long time to hash, so they are not hashed as a mere precaution.
         if entry.kind == EntryKind::Sparse && !self.expects_checksum_list {
             return self.files.add_sparse_file(path, entry);
         }
 
-        // A probe with the setting `into` unpacks the member, which is an inner archive. The checksum list then names
-        // the files inside that archive, so the member itself needs no digest.
-        let is_unpacked = self.probe_requests.iter().any(|request| request.spec.settings.contains_key("into"));
-        if entry.kind.is_file() && !is_unpacked {
-            let spec = Arc::clone(probe);
-            self.probe_requests.push(ProbeRequest { spec, rules: Vec::new(), purpose: Purpose::Digests });
-        } else {
+        self.needs_digests = entry.kind.is_file() && !self.probe_requests.iter().any(ProbeRequest::unpacks_member);
+        if !self.needs_digests {
             self.files.add_other(path, entry);
         }
     }
@@ -403,6 +326,7 @@ impl RuleEvaluator {
         if self.contents.is_none() {
             return;
         }
+        self.end_similar_files();
         let path = [directory, b"/", name].concat();
         for matched in self.matchers.patterns.matches(&composed(&normalized(&path))).patterns {
             if let Target::Rule(rule) = matched.target {
@@ -419,6 +343,7 @@ impl RuleEvaluator {
 
     /// Adds a checksum list from a sidecar file, as if it were a member at `path`.
     pub fn add_checksum_list(&mut self, path: &[u8], list: &Arc<ProbeResult>) {
+        self.end_similar_files();
         self.files.note_lists(list);
         for PatternMatch { set, target, .. } in self.matchers.patterns.matches(path).patterns {
             let (Some(set), Some(roots)) = (self.candidates.sets.get(*set), self.roots.get_mut(*set)) else { continue };
@@ -427,7 +352,13 @@ impl RuleEvaluator {
             let is_list =
                 |relation: &Relation| matches!(relation, Relation::Checksums { lists, .. } if lists.contains(&rule.id));
             if set.relations().any(|(_, relation)| is_list(relation)) {
-                roots.get_or_insert_with(|| Roots::new(set, &self.limits)).add_checksum_list(set, index, path, list);
+                roots.get_or_insert_with(|| Roots::new(set, &self.limits)).add_checksum_list(
+                    set,
+                    index,
+                    path,
+                    list,
+                    &self.limits,
+                );
             }
         }
     }
@@ -453,6 +384,7 @@ impl RuleEvaluator {
         self.names = names;
         self.parent = parent;
         self.probe_requests.retain(ProbeRequest::is_requested_by_rule);
+        self.needs_digests = false;
     }
 
     /// Returns the top-level name of the archive if there is exactly one.
@@ -475,26 +407,34 @@ impl RuleEvaluator {
         self.by_content.databases().held_bytes()
     }
 
-    /// Counts a member whose content was checked only by the probes in `requests`.
+    /// Counts the current member, whose content was checked only by `requests` or by [`Self::row_probes`].
     pub fn count_probed_member(&mut self, requests: &[ProbeRequest]) {
-        let mut sets: Vec<usize> = requests.iter().flat_map(|request| &request.rules).map(|rule| rule.set).collect();
-        sets.sort_unstable();
-        sets.dedup();
-        if !sets.is_empty() {
-            let count = self.probed_members.entry(sets).or_default();
-            *count = count.saturating_add(1);
+        if let Some(similar) = &mut self.similar {
+            similar.probed += 1;
+        } else if requests.iter().any(ProbeRequest::is_requested_by_rule) {
+            *self.probed_members.entry(requesting_sets(requests)).or_default() += 1;
         }
     }
 
     /// Takes the probes to run on the current member. For a directory or link, they examine its path instead of
     /// content.
     pub fn take_probe_requests(&mut self) -> Vec<ProbeRequest> {
-        std::mem::take(&mut self.probe_requests)
+        let mut requests = std::mem::take(&mut self.probe_requests);
+        if let Some(similar) = self.similar.as_ref().filter(|similar| !similar.requests.is_empty()) {
+            requests.splice(0..0, similar.requests.iter().cloned());
+        }
+        if std::mem::take(&mut self.needs_digests)
+            && let Some(spec) = self.file_probe.clone()
+        {
+            requests.push(ProbeRequest { spec, rules: Vec::new(), purpose: Purpose::Digests });
+        }
+        requests
     }
 
-    /// Whether `requests` only ask for digests as a precaution, so that an early file can replace the probes.
-    pub fn is_only_precaution(&self, requests: &[ProbeRequest]) -> bool {
-        !self.expects_checksum_list && matches!(requests, [ProbeRequest { purpose: Purpose::Digests, .. }])
+    /// Returns whether the digests of the current member are only wanted as a precaution. If so, they are no longer
+    /// requested, and the caller must add the member to [`Self::files`] as an early file.
+    pub fn take_precaution(&mut self) -> bool {
+        !self.expects_checksum_list && std::mem::take(&mut self.needs_digests)
     }
 
     /// Says that the requested probes have begun to read `entry`.
@@ -521,11 +461,15 @@ impl RuleEvaluator {
                 self.lists.add(claims.clone(), member);
             }
         }
+
+        self.deliveries += 1;
+        let (member, mut delivery) =
+            (ProbedMember { path, offset, result }, Delivery::new(self.deliveries, &self.limits));
         for ProbedRule { set, root, rule, .. } in &request.rules {
             let (Some(set), Some(Some(roots))) = (self.candidates.sets.get(*set), self.roots.get_mut(*set)) else {
                 continue;
             };
-            let add = |state: &mut SetState| state.add_probe_result(set, *rule, path, offset, result);
+            let add = |state: &mut SetState| state.add_probe_result(set, *rule, member, &mut delivery);
             let holds_raft_data = roots.change(*root, set, &self.limits, add) == Some(true);
             if holds_raft_data {
                 // Encrypted Raft logs stay in memory until their key is known. One limit covers all roots.
@@ -535,49 +479,4 @@ impl RuleEvaluator {
             }
         }
     }
-}
-
-/// Whether the patterns of a rule set are relative to the top of a backup of UCP or DTR.
-fn may_apply_in_parent(set: &RuleSet) -> bool {
-    let names_product = set.is_from_user() && matches!(set.product(), "ucp" | "dtr") && !set.has_vendor_check();
-    (set.is_for_ucp_or_dtr() || names_product) && set.root.is_none()
-}
-
-/// Reacts to the first match of a `[detect]` pattern in `root`. Returns whether the digests must be chosen again.
-fn note_detection(set: &RuleSet, roots: &mut Roots, root: RootId) -> bool {
-    if set.root.is_none() {
-        // For a set without `[root]`, recognition is updated in the same step that chooses the digests.
-        return true;
-    }
-    // A set can have many roots, but only the first recognised one changes which digests are needed.
-    if roots.is_recognised {
-        return false;
-    }
-    roots.is_recognised = roots.get_mut(root).is_some_and(|state| is_recognised(set, state));
-    roots.is_recognised
-}
-
-/// Returns whether the probes of `rule` run on a member. Links and directories are probed only if they satisfy the
-/// rule.
-fn can_be_probed(rule: &RuleKind, entry: &Entry<'_>) -> bool {
-    match entry.kind {
-        EntryKind::Hardlink | EntryKind::Symlink | EntryKind::Directory => violation(rule, entry).is_none(),
-        kind => kind.is_file(),
-    }
-}
-
-/// Returns the roots of the rule set at `index` that the current member belongs to, according to its `matches`. A set
-/// without `[root]` has the top of the archive as its only root.
-fn roots_of_member<'m>(matches: &'m Matches<'_>, index: usize, set: &RuleSet) -> Vec<&'m [u8]> {
-    if set.root.is_none() {
-        return vec![b""];
-    }
-    let mut roots: Vec<&[u8]> = Vec::new();
-    for matched in matches.patterns.iter().filter(|matched| matched.set == index) {
-        let root = matches.root(matched);
-        if !roots.contains(&root) {
-            roots.push(root);
-        }
-    }
-    roots
 }
