@@ -98,8 +98,9 @@ impl<T: Copy + Default> HashIndex<T> {
             return Some(std::mem::replace(&mut slot.value, value));
         }
 
-        // If the table is more than four fifths full, the runs of occupied slots get long.
-        if self.len >= self.home_slot_count / 5 * 4 {
+        // The fuller the table is, the longer are the runs of occupied slots. In a large one, memory matters more.
+        let slots_per_empty_one = if self.home_slot_count < MAX_SMALL_SLOTS { 5 } else { 8 };
+        if self.len >= self.home_slot_count - self.home_slot_count / slots_per_empty_one {
             self.grow();
             position = self.find(hash);
         }

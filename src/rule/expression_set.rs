@@ -66,7 +66,7 @@ impl ExpressionSet {
 
         let config = Regex::config()
             .match_kind(MatchKind::All)
-            .which_captures(WhichCaptures::None)
+            .which_captures(WhichCaptures::Implicit)
             .utf8_empty(false)
             .nfa_size_limit(Some(MAX_BYTES))
             .hybrid_cache_capacity(MAX_BYTES);

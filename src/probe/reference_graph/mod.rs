@@ -14,6 +14,7 @@
 mod first_problems;
 mod images;
 mod search;
+mod sizes;
 mod texts;
 mod usage;
 
@@ -29,6 +30,7 @@ use crate::result::ContentFault;
 use first_problems::KeptProblem;
 use images::Images;
 use search::{EdgeId, Problem, ReferenceSearch, SearchResult};
+use sizes::{SizeCode, Sizes};
 use texts::{TextId, Texts};
 
 /// Long texts count towards the limit once for each piece of this length.
@@ -40,9 +42,8 @@ const USUAL_KINDS: usize = 8;
 /// Index in [`ReferenceGraph::names`].
 type NameId = u32;
 
-/// These values stand for an absent name, text or size. An `Option` would make millions of items larger.
+/// This value stands for an absent name or text. An `Option` would make millions of items larger.
 const NONE: u32 = u32::MAX;
-const NO_SIZE: u64 = u64::MAX;
 
 /// Collects definitions and references, and finds the broken references among them.
 #[derive(Default)]
@@ -72,6 +73,7 @@ pub struct ReferenceGraph {
     /// makes such a reference irrelevant, so they are only added to the graph at the end, when `full_up_to` is final.
     increments: Vec<(Vec<u8>, Reference)>,
     texts: Texts,
+    sizes: Sizes,
     /// The path that [`Self::store_path`] has stored last, and its ID.
     last_path: (Vec<u8>, TextId),
     images: Images,
@@ -86,7 +88,7 @@ enum NameText {
 }
 
 struct Name {
-    size: u64,
+    size: SizeCode,
     /// The text of the name, or `NONE` if no message can show it.
     text: TextId,
     is_defined: bool,
@@ -103,7 +105,7 @@ struct Edge {
     kind: u32,
     /// The path of the member that has the reference.
     path: TextId,
-    size: u64,
+    size: SizeCode,
 }
 
 /// The properties that many references share.
@@ -202,7 +204,7 @@ impl ReferenceGraph {
         }
         let Some(known) = self.names.get_mut(to_usize(id)) else { return };
         if !known.is_defined {
-            known.size = size.unwrap_or(NO_SIZE);
+            known.size = self.sizes.add(*size);
             known.is_defined = true;
             known.is_manifest = *is_manifest;
             known.is_damaged = is_damaged;
@@ -233,7 +235,7 @@ impl ReferenceGraph {
         let Some(target) = self.name_id(namespace, &reference.name, NameText::Keep) else { return };
         let (Some(kind), Some(path)) = (self.kind_id(reference), self.store_path(path)) else { return };
         if self.reserve(0) {
-            let size = reference.size.unwrap_or(NO_SIZE);
+            let size = self.sizes.add(reference.size);
             self.edges.push(Edge { parent, target, scope, kind, path, size });
         }
     }
@@ -276,7 +278,7 @@ impl ReferenceGraph {
                 }
                 self.name_ids.insert(hash, id.to_ne_bytes());
                 self.names.push(Name {
-                    size: NO_SIZE,
+                    size: SizeCode::UNKNOWN,
                     text: NONE,
                     is_defined: false,
                     is_manifest: false,
@@ -432,7 +434,7 @@ impl ReferenceGraph {
         let name = self.names.get(to_usize(edge.target))?;
         let problem = match broken.problem {
             Problem::Missing => ReferenceProblem::Missing,
-            Problem::Size(expected) => ReferenceProblem::Size { expected, actual: name.size },
+            Problem::Size(expected) => ReferenceProblem::Size { expected, actual: self.sizes.get(name.size)? },
             Problem::Unlinked(scope) => {
                 ReferenceProblem::Unlinked { scope: self.text_of(self.names.get(to_usize(scope))?.text) }
             }

@@ -15,7 +15,7 @@ use veritar_core::code::Severity;
 use veritar_core::{to_u64, to_usize};
 
 use super::first_problems::FirstProblems;
-use super::{Edge, EdgeKind, NO_SIZE, NONE, NameId, ReferenceGraph, link_key};
+use super::{Edge, EdgeKind, NONE, NameId, ReferenceGraph, link_key};
 use crate::evidence::Need;
 
 /// The steps that the search may take for each item that the limit allows. The search needs several, because it follows
@@ -105,9 +105,10 @@ pub(super) struct ReferenceSearch<'g> {
 impl<'g> ReferenceSearch<'g> {
     pub(super) fn new(graph: &'g mut ReferenceGraph, max_problems: usize) -> Self {
         graph.links.sort_unstable();
+        let size = |edge: &Edge| graph.sizes.get(edge.size).unwrap_or(u64::MAX);
         graph
             .edges
-            .sort_unstable_by_key(|edge| (edge.parent, edge.scope, edge.target, edge.kind, edge.size, edge.path));
+            .sort_unstable_by_key(|edge| (edge.parent, edge.scope, edge.target, edge.kind, size(edge), edge.path));
         let mut first_edges = Vec::with_capacity(graph.names.len().saturating_add(1));
         let mut next: EdgeId = 0;
         for id in 0..=graph.names.len() {
@@ -256,8 +257,8 @@ impl<'g> ReferenceSearch<'g> {
         if !name.is_defined || is_wrong_kind {
             return Some(Problem::Missing);
         }
-        let is_wrong_size = edge.size != NO_SIZE && name.size != NO_SIZE && edge.size != name.size;
-        is_wrong_size.then_some(Problem::Size(edge.size))
+        let (expected, actual) = (self.graph.sizes.get(edge.size)?, self.graph.sizes.get(name.size)?);
+        (expected != actual).then_some(Problem::Size(expected))
     }
 
     /// Whether the name must be linked into the scope, and is not.

@@ -23,7 +23,7 @@ const BATCH_BYTES: usize = 128 << 10;
 const BATCH_ROWS: usize = 256;
 
 /// The reader takes the oldest batch back when there are this many.
-const MAX_BATCHES: usize = 16;
+const MAX_BATCHES: usize = 8;
 
 struct Row {
     offset: u64,
