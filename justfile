@@ -16,6 +16,10 @@ check:
 test:
     cargo test --locked
 
+# find the checks that can be switched off without a failing test; needs root
+checks *options:
+    tests/checks/run {{options}}
+
 # only the invariants of ARCHITECTURE.md
 tidy:
     cargo test --locked --test tidy

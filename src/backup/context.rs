@@ -282,3 +282,28 @@ impl Write for CapturedOutput {
         Ok(())
     }
 }
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    impl BackupContext {
+        pub(crate) fn silent() -> Self {
+            Self::new(Arc::default(), jiff::ZonedDateTime::now(), Arc::new(|_| {}))
+        }
+    }
+
+    #[test]
+    fn polling_ends_if_the_answer_never_fits() {
+        let mut answers = [None, Some(())].into_iter();
+        let polled = BackupContext::silent().poll("wait", &Command::new("true"), Duration::ZERO, |_| answers.next()?);
+        assert!(polled.is_err());
+    }
+
+    #[test]
+    fn captured_output_is_bounded() {
+        let mut output = CapturedOutput(vec![0; MAX_CAPTURED_BYTES - 1]);
+        assert!(output.write(b"x").is_ok());
+        assert!(output.write(b"x").is_err());
+    }
+}

@@ -83,3 +83,14 @@ pub(crate) fn push_varint(bytes: &mut Vec<u8>, mut number: u64) {
     let [low_byte, ..] = number.to_le_bytes();
     bytes.push(low_byte);
 }
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_number_has_at_most_64_bits() {
+        let ending_with = |last| ProtobufFields(&[&[0xFF; 9][..], &[last]].concat()).varint();
+        assert_eq!((ending_with(1), ending_with(2)), (Ok(u64::MAX), Err(Malformed)));
+    }
+}

@@ -137,3 +137,16 @@ impl ObjectTar<'_> {
         self.out.end_member()
     }
 }
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn an_object_must_have_its_listed_size() {
+        let out: &mut dyn Write = &mut io::sink();
+        let mut tar = ObjectTar { out: TarWriter::new(BufWriter::new(out)), directory: Vec::new() };
+        assert!(tar.write_content(&mut &b"abc"[..], 3).is_ok());
+        assert_eq!(tar.write_content(&mut &b"abc"[..], 4).unwrap_err().kind(), io::ErrorKind::UnexpectedEof);
+    }
+}

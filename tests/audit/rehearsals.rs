@@ -7,6 +7,7 @@ use base64::prelude::BASE64_STANDARD;
 use serde_json::{Value, json};
 use sha2::{Digest as _, Sha256};
 use support::launch::{tool, veritar};
+use support::shell::Shell;
 use support::{at, program, scratch};
 use veritar_core::hex;
 
@@ -19,7 +20,6 @@ fn run(day: &str, verdict: &str, archive: &Path) -> String {
 }
 
 #[test]
-#[ignore = "nightly: starts the program many times"]
 fn the_last_rehearsal_of_each_part_counts() {
     let folder = scratch();
     let path = |name: &str| folder.path().join(name);
@@ -77,6 +77,21 @@ fn the_last_rehearsal_of_each_part_counts() {
     assert!(status == Some(2) && error.contains("is not a history of rehearsals"), "{error}");
     let output = veritar().arg("audit").arg(&earlier).args(["--rehearsals", "/nonexistent"]).output().unwrap();
     assert_eq!(output.status.code(), Some(4));
+}
+
+#[test]
+fn an_ordinary_series_needs_a_recent_rehearsal() {
+    let archive = at("good/shop.sql.gz");
+    let shell = Shell::new(&format!("mkdir b; cp {archive} b/shop-2026-10-01.sql.gz"));
+    let rehearsed = run("2026-10-02", "pass", Path::new(&archive));
+    for (history, age, expected) in
+        [("", "9d", Some("not-rehearsed")), (&rehearsed, "7d", Some("rehearsal-old")), (&rehearsed, "9d", None)]
+    {
+        shell.write("history", history.as_bytes());
+        let report =
+            shell.ok(&format!("veritar audit b --at 2026-10-10 --rehearsals history --max-rehearsal-age {age}"));
+        assert_eq!(["not-rehearsed", "rehearsal-old"].into_iter().find(|code| report.contains(code)), expected);
+    }
 }
 
 #[test]

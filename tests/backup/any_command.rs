@@ -17,7 +17,7 @@ impl Folder {
         program("sqlite3").then(|| {
             let folder = Self(tempfile::tempdir().unwrap());
             folder.shell(
-                "mkdir backups; (umask 077; echo 'insecure-test-passphrase' > passphrase)
+                "mkdir backups; (umask 077; echo 'example-passphrase' > passphrase)
                  sqlite3 shop.db 'create table goods (name); insert into goods values (1), (2)'",
             );
             folder

@@ -12,7 +12,7 @@ use support::{corpus, program, search_path_with};
 
 use super::fixture::FakeProgram;
 
-const PASSPHRASE: &str = "insecure-test-passphrase, by all means";
+const PASSPHRASE: &str = "example-passphrase, by all means";
 const PASSWORD: &str = "an administrator's password";
 const RUN: [&str; 9] = [
     "container",

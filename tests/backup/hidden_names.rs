@@ -35,7 +35,7 @@ fn site() -> Option<Shell> {
            printf '%s\n' 'PRAGMA foreign_keys=OFF;' 'BEGIN TRANSACTION;' 'CREATE TABLE {TABLE}(id);' > shop.sql
            seq -f 'INSERT INTO {TABLE} VALUES(%g);' 3000 >> shop.sql
            echo 'COMMIT;' >> shop.sql
-           echo insecure-test-secret > passphrase; echo {IDENTITY} > identity"#
+           echo example-secret > passphrase; echo {IDENTITY} > identity"#
     ));
     let (certificate, key) = new_certificate(|builder| builder);
     shell.write("certificate", &certificate);

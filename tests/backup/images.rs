@@ -346,6 +346,9 @@ fn preconditions_are_checked_before_anything_is_written() {
         None,
         &["Cannot connect"],
     );
+    let two_stacks = "*name=msr-registry*) printf '%s_msr-registry.1.x\\n' one two;; container\\ ls*) ;;";
+    refused(two_stacks, None, None, &["several installations"]);
+    refused(&docker(&[&volume], Some("dtr-ca")), None, None, &["has nothing mounted"]);
     refused(&docker(&[], None), None, None, &["has none of the volumes", "cloud provider"]);
     refused(&docker(&[&volume], Some(&volume)), None, Some("1A2B"), &["12 hexadecimal digits"]);
     refused(&docker(&[&volume], Some(&volume)), Some("--all"), None, &["invalid volume name"]);

@@ -9,7 +9,7 @@ use std::time::{Duration, Instant};
 use serde_json::Value;
 use support::launch::{library_command, send_signal, veritar};
 use support::wait::wait_for;
-use support::{program, quick_passphrase, search_path_with};
+use support::{program, search_path_with};
 use veritar_backup::{
     ArchiveEncoding, BackupError, BackupOptions, BackupResult, Encryption, KubernetesCluster, Msr, MsrOptions,
     Product as _, VolumeSource, back_up, preview,
@@ -260,11 +260,15 @@ fn the_preview_shows_the_command_and_writes_nothing() {
 
 #[test]
 fn secrets_reach_neither_kubectl_nor_the_receipt() {
-    let passphrase = "insecure-test-passphrase";
+    let passphrase = "example-passphrase";
     let secrets = || KnownSecrets { passphrases: vec![Secret::new(passphrase.into())], ..KnownSecrets::default() };
     for backup in ["cat \"$here/good.tar\"", "cat \"$here/good.tar\"; head -c 600000 /dev/zero; echo bad >&2; exit 3"] {
         let setup = Setup::new(&cases(backup));
-        let encryption = Encryption { passphrases: vec![Secret::new(passphrase.into())], ..Encryption::default() };
+        let encryption = Encryption {
+            passphrases: vec![Secret::new(passphrase.into())],
+            has_weak_s2k: true,
+            ..Encryption::default()
+        };
         let options = BackupOptions {
             encoding: ArchiveEncoding { encryption: Some(encryption), ..ArchiveEncoding::default() },
             ..backup_options(&setup.target())
@@ -345,7 +349,7 @@ fn run(setup: &Setup, args: &[&str]) -> (i32, String, String) {
 
 fn command(setup: &Setup) -> std::process::Command {
     let mut command = veritar();
-    command.env("PATH", search_path_with(setup.path())).env("VERITAR_PASSPHRASE_FILE", quick_passphrase());
+    command.env("PATH", search_path_with(setup.path())).env("VERITAR_PASSPHRASE_FILE", support::passphrase());
     command.args(["backup", "msr", "--installation", "mymsr", "--namespace", "myns", "--to"]).arg(setup.target());
     command
 }
@@ -358,12 +362,12 @@ fn the_command_line_encrypts_and_publishes() {
     assert_eq!(file_names(&setup.target()), ["nightly.tar.gz.gpg", "nightly.tar.gz.gpg.manifest.json"]);
     let archive = setup.target().join("nightly.tar.gz.gpg");
     let verified =
-        veritar().arg("verify").arg(&archive).args(["--passphrase-file", &quick_passphrase()]).output().unwrap();
+        veritar().arg("verify").arg(&archive).args(["--passphrase-file", &support::passphrase()]).output().unwrap();
     assert!(verified.status.success(), "{verified:?}");
     let seen = fs::read_to_string(setup.path().join("kubectl.seen")).unwrap();
     assert!(seen.contains("msr\nbackup\n-\n") && !seen.contains("VERITAR_"), "{seen}");
     let receipt = fs::read_to_string(setup.target().join("nightly.tar.gz.gpg.manifest.json")).unwrap();
-    let secret = fs::read_to_string(quick_passphrase()).unwrap();
+    let secret = fs::read_to_string(support::passphrase()).unwrap();
     for text in [seen, receipt, stdout, stderr] {
         assert!(!text.contains(secret.trim_end()), "{text}");
     }

@@ -6,8 +6,8 @@ use std::os::unix::fs::PermissionsExt as _;
 use std::path::{Path, PathBuf};
 
 use serde_json::Value;
+use support::executable;
 use support::launch::veritar;
-use support::{executable, quick_passphrase};
 use veritar_core::hex;
 use veritar_testkit::products::images::classic;
 use veritar_verify::{DigestHasher, HashAlgorithms};
@@ -26,7 +26,7 @@ impl Machine {
                 None => fs::create_dir_all(path).unwrap(),
             }
         }
-        fs::copy(quick_passphrase(), machine.at("passphrase")).unwrap();
+        fs::copy(support::passphrase(), machine.at("passphrase")).unwrap();
         fs::set_permissions(machine.at("passphrase"), fs::Permissions::from_mode(0o600)).unwrap();
         let tell =
             format!("#!/bin/sh\necho \"$VERITAR_VERDICT $VERITAR_SUMMARY\" >> '{}'\n", machine.at("told").display());

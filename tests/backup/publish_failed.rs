@@ -198,7 +198,7 @@ fn a_missing_folder_is_an_error() {
 /// Runs a backup whose program writes `output` and fails. `copy` is the kept file without its report.
 fn failed_backup(output: &str, options: &str) -> Shell {
     let shell = Shell::new(&format!(
-        "umask 077; mkdir b site; seq 3000 > site/a; seq 5000 > site/b; echo insecure-test-passphrase > pw
+        "umask 077; mkdir b site; seq 3000 > site/a; seq 5000 > site/b; echo example-passphrase > pw
          tar --sort=name -cf site.tar site; {output} > output"
     ));
     let (code, ..) =

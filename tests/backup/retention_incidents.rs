@@ -18,7 +18,7 @@ struct Site(Shell);
 impl Site {
     fn new() -> Self {
         let site = Self(Shell::new(
-            "umask 077; mkdir to; for name in first second third; do echo insecure-test-$name > $name; done",
+            "umask 077; mkdir to; for name in first second third; do echo example-$name > $name; done",
         ));
         site.ok("data d 20k");
         site

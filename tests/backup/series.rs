@@ -28,8 +28,7 @@ struct Host {
     boot: Option<&'static str>,
 }
 
-const WEB: Host =
-    Host { machine: "one", name: "web", passphrase: "insecure-test-right", is_encrypted: true, boot: None };
+const WEB: Host = Host { machine: "one", name: "web", passphrase: "example-right", is_encrypted: true, boot: None };
 
 /// [`WEB`] for tests that are not about secrets. It only encrypts at night, because deriving keys takes most of the
 /// time of a backup.
@@ -71,8 +70,8 @@ impl Host {
         let mut product = TestProduct::succeeding(archive(100));
         (product.family, product.expected_bytes) = (family, Some(needed_bytes));
         // Those that read older archives may be known, too.
-        let passphrases = [self.passphrase, "insecure-test-right", "insecure-test-second"]
-            .map(|passphrase| Secret::new(passphrase.into()));
+        let passphrases =
+            [self.passphrase, "example-right", "example-second"].map(|passphrase| Secret::new(passphrase.into()));
         let mut secrets = KnownSecrets { passphrases: passphrases.into(), ..KnownSecrets::default() };
         back_up(&mut product, &options, &context, &mut secrets)
     }
@@ -143,7 +142,7 @@ fn another_passphrase_is_told_and_costs_no_archive() {
     let folder = tempfile::tempdir().unwrap();
     let folder = folder.path();
     WEB.back_up(folder, 1);
-    let mistyped = Host { passphrase: "insecure-test-rihgt", ..WEB };
+    let mistyped = Host { passphrase: "example-rihgt", ..WEB };
     for night in 2..=5 {
         let told = mistyped.back_up(folder, night).receipt.new_warnings;
         assert_eq!(told.len(), usize::from(night == 2), "{told:?}");
@@ -168,7 +167,7 @@ fn another_passphrase_is_told_and_costs_no_archive() {
 fn a_passphrase_that_was_accepted_and_comes_back_is_another_one() {
     let folder = tempfile::tempdir().unwrap();
     let folder = folder.path();
-    let second = Host { passphrase: "insecure-test-second", ..WEB };
+    let second = Host { passphrase: "example-second", ..WEB };
     WEB.back_up(folder, 1);
     second.back_up(folder, 2);
     assert_eq!(run(&["series", folder.to_str().unwrap(), "--accept", "product/web/srv/web"]).0, 0);
@@ -394,8 +393,7 @@ enum Event {
 /// than the last good night, and people are told of each change that matters, and of no other.
 #[test]
 fn a_month_of_changes_loses_no_series() {
-    const PASSPHRASES: [&str; 4] =
-        ["insecure-test-right", "insecure-test-second", "insecure-test-third", "insecure-test-fourth"];
+    const PASSPHRASES: [&str; 4] = ["example-right", "example-second", "example-third", "example-fourth"];
     // `retention_model` tries many more histories.
     for seed in 0..by_tier(2_u64, 4) {
         let mut random = seed.wrapping_mul(0x9e37_79b9_7f4a_7c15) | 1;

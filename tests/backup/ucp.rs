@@ -158,6 +158,8 @@ fn given_image_and_version_need_no_running_ucp() {
     given.selinux = Some(false);
     let backup = fixture.back_up(&mut Ucp::new(given.clone()));
     assert!(backup.errors.is_empty(), "{}", error_text(&backup));
+    let old = UcpOptions { version: Some("3.1.5".to_owned()), ..given.clone() };
+    assert!(fixture.preview(&mut Ucp::new(old)).unwrap_err().contains("set --id"));
     for (image, version) in
         [("--privileged", "3.4.5"), ("m/ucp:3.4.5", "3.4.5"), ("m/ucp", "latest"), ("m/ucp", "3.4.5 -t")]
     {
@@ -224,7 +226,7 @@ fn secrets_in_output_are_redacted() {
     let script =
         "head -c 600000 /dev/zero; echo \"level=fatal msg=\\\"bad passphrase $UCP_PASSPHRASE\\\"\" >&2; exit 1";
     docker.on(&run(&["--env", "UCP_PASSPHRASE", "mirantis/ucp:3.4.5", "backup"]), script);
-    let passphrase = b"insecure-test-passphrase, by all means";
+    let passphrase = b"example-passphrase, by all means";
     let given = UcpOptions { passphrase: Some(Secret::new(passphrase.to_vec())), ..options(&docker) };
     let backup = fixture.back_up(&mut Ucp::new(given));
     assert!(error_text(&backup).contains("[secret]"), "{}", error_text(&backup));

@@ -329,7 +329,7 @@ fn encrypted_archives_and_listings_are_compared_and_damage_never_passes() {
     shell.ok("tar -C srv -b 1 -cf a.tar app && head -c -1024 a.tar > no-end.tar && gzip < a.tar | head -c -4 > short.tgz
         veritar list a.tar --format jsonl --hash sha256 > hashed.jsonl && veritar list a.tar --format jsonl > bare.jsonl");
 
-    shell.ok("echo insecure-test-secret > secret && chmod 600 secret
+    shell.ok("echo example-secret > secret && chmod 600 secret
         veritar backup command -q --name app --path srv/app --to . --passphrase-file secret");
     diff(&shell, "app-*.gpg srv/app --passphrase-file secret").assert(0, &[]);
     shell.fails("veritar diff app-*.gpg srv/app", 3, &["openpgp/passphrase-missing"]);

@@ -7,7 +7,7 @@ use support::shell::Shell;
 const MARK: &str = "hunter2";
 
 const SITE: &str = r"mkdir -p b site/hunter2; seq 900 > site/hunter2/hunter2.txt
-    (umask 077; echo insecure-test-hunter2 > pw)";
+    (umask 077; echo example-hunter2 > pw)";
 
 /// Runs a script with the most detailed log, and returns that log. Fails if it has the mark.
 fn log_of(shell: &Shell, script: &str) -> String {
@@ -29,7 +29,7 @@ fn backups_and_audits_are_explained_without_their_secrets() {
     let monitor = StandIn::start(|_| (200, MARK.to_owned()));
     shell.ok(&format!("umask 077; echo {}/hunter2?token=hunter2 > ping", monitor.url));
     let backup = "PGPASSWORD=hunter2 veritar backup command -q --name site --to b --keep-last 1 --ping-file ping \
-        --passphrase-command 'echo insecure-test-hunter2' --stdin-file pw \
+        --passphrase-command 'echo example-hunter2' --stdin-file pw \
         --notify 'true hunter2' --notify-on always -- tar -c --label=hunter2 site";
     log_of(&shell, backup);
     let first = shell.ok("cd b; printf %s *.gpg");

@@ -10,7 +10,7 @@ use support::{ENCRYPTED_UCP, at, program, scratch};
 use veritar_core::{Secret, SecretProvider};
 use veritar_verify::{Archive, VerifyOptions, verify};
 
-const PASSPHRASE: &str = "insecure-test-brave otters";
+const PASSPHRASE: &str = "example-brave otters";
 
 /// Runs gpg with the passphrase in the first line of `file`.
 fn gpg(home: &Path, file: &Path, arguments: &[&str]) -> bool {

@@ -34,7 +34,7 @@ pub fn veritar() -> Command {
 #[track_caller]
 pub fn wrapper(program: &str) -> Command {
     let mut command = Command::new(resolve(Path::new(program)));
-    command.env_clear().env("PATH", search_path()).stdin(Stdio::null());
+    command.env_clear().env("PATH", search_path()).env("VERITAR_TEST_WEAK_S2K", "1").stdin(Stdio::null());
     if let Some(directory) = std::env::var_os("TMPDIR") {
         command.env("TMPDIR", directory);
     }

@@ -82,11 +82,6 @@ pub fn passphrase() -> String {
     at("passphrase")
 }
 
-/// The path of a passphrase from which the debug build of `veritar backup` derives its key quickly.
-pub fn quick_passphrase() -> String {
-    root().join("tests/data/quick-passphrase").to_str().unwrap().to_owned()
-}
-
 pub fn scratch() -> TempDir {
     tempfile::tempdir().unwrap()
 }

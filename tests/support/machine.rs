@@ -6,7 +6,7 @@ use std::process::{Command, Output};
 use crate::launch::{text, tool, veritar};
 use crate::{corpus, executable, search_path_with};
 
-pub const PASSPHRASE: &str = "insecure-test-nine quiet herons";
+pub const PASSPHRASE: &str = "example-nine quiet herons";
 
 /// ID of the node and its swarm.
 pub const NODE: &str = "mglbxvicfcdpy4h96iit0trhk";

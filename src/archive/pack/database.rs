@@ -280,3 +280,24 @@ fn read_header(file: &File) -> io::Result<Vec<u8>> {
     FileReader { file, offset: 0 }.take(HEADER_BYTES as u64).read_to_end(&mut header)?;
     Ok(header)
 }
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_database_that_has_just_changed_is_not_copied_without_waiting() {
+        let top = tempfile::tempdir().unwrap();
+        let (parent, stop) = (File::open(&top).unwrap(), AtomicBool::new(true));
+        let first_error = |retry_time| {
+            // On a busy machine, the file may already count as quiet.
+            (0..100).find_map(|_| {
+                std::fs::write(top.path().join("db"), "changed").unwrap();
+                let limits = DatabaseLimits { retry_time, ..DatabaseLimits::default() };
+                DatabaseSnapshot::take(&parent, c"db", b"db", limits, Some(&stop)).err()
+            })
+        };
+        assert!(matches!(first_error(Duration::ZERO), Some(PackError::DatabaseInUse { .. })));
+        assert!(matches!(first_error(Duration::MAX), Some(PackError::Stopped)));
+    }
+}

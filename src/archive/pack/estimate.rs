@@ -92,3 +92,15 @@ pub fn estimate_size(root: &Path, options: &PackOptions<'_>) -> io::Result<u64> 
     }
     Ok(bytes)
 }
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn the_estimate_can_be_interrupted() {
+        let (top, stop) = (tempfile::tempdir().unwrap(), true.into());
+        let options = PackOptions { stop: Some(&stop), ..PackOptions::default() };
+        assert_eq!(estimate_size(top.path(), &options).unwrap_err().to_string(), "interrupted");
+    }
+}

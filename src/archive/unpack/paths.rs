@@ -149,3 +149,29 @@ pub(super) fn remove_tree(parent: &OwnedFd, name: &CStr) -> Result<()> {
         Visit::Done => rustix::fs::unlinkat(parent, name, AtFlags::empty()),
     })
 }
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_walk_does_not_cross_a_mount_point() {
+        let root = File::open("/").unwrap().into();
+        assert_eq!(visit_tree(&root, c"dev", |_, _, _, _| Err(Errno::CANCELED)), Err(Errno::XDEV));
+    }
+
+    #[test]
+    fn a_walk_does_not_follow_a_directory_that_is_moved_away() {
+        let top = tempfile::tempdir().unwrap();
+        let path = |name: &str| top.path().join(name);
+        std::fs::create_dir_all(path("tree/inner")).unwrap();
+        std::fs::write(path("tree/inner/file"), "").unwrap();
+        let walked = visit_tree(&File::open(&top).unwrap().into(), c"tree", |_, _, name, _| {
+            if name == c"file" {
+                std::fs::rename(path("tree/inner"), path("inner")).unwrap();
+            }
+            Ok(())
+        });
+        assert_eq!(walked, Err(Errno::STALE));
+    }
+}

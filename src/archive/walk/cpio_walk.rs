@@ -1,6 +1,7 @@
 //! The loop that reads a cpio archive. It gives a sink the same events as the loop for tar.
 
 use std::io;
+use std::ops::ControlFlow;
 
 use veritar_core::{Finding, Location, code, escaped_short, to_u64, to_usize};
 use veritar_envelope::{Format, Layer};
@@ -50,7 +51,11 @@ pub fn walk_cpio(layer: &mut Box<dyn Layer>, options: WalkOptions<'_>, sink: &mu
                 layer.skip(to_u64(bytes))?;
             }
             CpioStep::Payload(bytes) => walk.payload(&mut **layer, bytes)?,
-            CpioStep::OtherData => walk.open_compressed_part(layer)?,
+            CpioStep::OtherData => {
+                if walk.open_compressed_part(layer)?.is_break() {
+                    break;
+                }
+            }
             CpioStep::End => {
                 walk.end_archive();
                 break;
@@ -75,7 +80,7 @@ struct CpioWalk<'a> {
     action: MemberAction,
     /// Whether the sink still has to see the end of the current member.
     is_member_open: bool,
-    /// Whether there were too many hard links to remember.
+    /// Whether there were too many hard links to remember, or too many compressed parts to read.
     is_over_limit: bool,
 }
 
@@ -95,20 +100,22 @@ impl CpioWalk<'_> {
     }
 
     /// Continues with the decoded data if what follows an archive is compressed. Otherwise it is trailing data.
-    fn open_compressed_part(&mut self, layer: &mut Box<dyn Layer>) -> io::Result<()> {
-        let Some(format) = compressed_rest::format_of(&mut **layer)? else { return Ok(()) };
+    fn open_compressed_part(&mut self, layer: &mut Box<dyn Layer>) -> io::Result<ControlFlow<()>> {
+        let Some(format) = compressed_rest::format_of(&mut **layer)? else { return Ok(ControlFlow::Continue(())) };
         let WalkOptions { limits, depth, .. } = self.options;
         let offset = self.parser.offset();
         if u64::from(depth.0) >= limits.layers {
             let message = format!("a further {format} part was not read; raise --limit layers=N");
             self.sink.finding(&Finding::new(&code::LIMIT_REACHED, Location::at(depth, offset), message));
-            return Ok(());
+            // The parser would take the part for trailing data.
+            self.is_over_limit = true;
+            return Ok(ControlFlow::Break(()));
         }
         compressed_rest::open(layer, format, depth, limits)?;
         self.options.depth = depth.inner();
         self.parser.resume();
         self.sink.segment(&Segment { offset, bytes: 0, kind: COMPRESSED_SEGMENT });
-        Ok(())
+        Ok(ControlFlow::Continue(()))
     }
 
     /// Passes a member to the sink unless it is held back as a hard link, and returns the kind of its segment.

@@ -175,3 +175,13 @@ pub(super) fn overview_settings(options: &VerifyOptions, reading: &ReadSettings<
     // The secrets that have opened an archive protect its overview, so it does not matter which files they are in.
     settings(&options, &ReadSettings { passphrase_files: &[], secret_key_files: &[], ..*reading })
 }
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_device_has_no_version() {
+        assert!(version(&ArchivePath::File("/dev/null".into()), &FolderChecksums::default()).is_err());
+    }
+}

@@ -272,3 +272,27 @@ fn list(directory: &File) -> io::Result<Vec<OsString>> {
     }
     Ok(names)
 }
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_file_system_that_is_mounted_after_the_proof_is_not_deleted() {
+        let top = tempfile::tempdir().unwrap();
+        let path = top.path().join("dump");
+        let absent = AbsentPath::observe(&path).unwrap();
+        std::fs::write(&path, "rows").unwrap();
+        let mut created = absent.prove_created().unwrap();
+        created.tree.mount_id += 1;
+        assert!(matches!(created.remove(), Err(Doubt::Mount(_))) && path.exists());
+    }
+
+    #[test]
+    fn the_parent_of_a_new_directory_is_not_new() {
+        let top = tempfile::tempdir().unwrap();
+        let absent = AbsentPath::observe(&top.path().join("new/..")).unwrap();
+        std::fs::create_dir(top.path().join("new")).unwrap();
+        assert!(matches!(absent.prove_created(), Err(Doubt::Older(_))));
+    }
+}

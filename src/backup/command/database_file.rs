@@ -150,3 +150,33 @@ fn refusal(path: &Path, reason: &str) -> BackupError {
         escaped_path(path)
     ))
 }
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    /// Extends a file as soon as the first piece of its copy is written.
+    struct Extender(Option<File>);
+
+    impl Write for Extender {
+        fn write(&mut self, bytes: &[u8]) -> io::Result<usize> {
+            if let Some(file) = self.0.take() {
+                file.set_len(file.metadata()?.len() + 1)?;
+            }
+            Ok(bytes.len())
+        }
+
+        fn flush(&mut self) -> io::Result<()> {
+            Ok(())
+        }
+    }
+
+    #[test]
+    fn a_large_database_that_changes_during_its_copy_is_refused() {
+        let (file, path) = tempfile::NamedTempFile::new().unwrap().into_parts();
+        file.set_len(DatabaseLimits::default().memory_bytes + 1).unwrap();
+        let error = copy(&path, &BackupContext::silent(), &mut Extender(Some(file))).err().unwrap();
+        let expected = BackupError::from(PackError::DatabaseInUse { path: path.as_os_str().as_bytes().to_vec() });
+        assert_eq!(error.to_string(), expected.to_string());
+    }
+}

@@ -57,6 +57,8 @@ pub enum Compression {
 pub struct Encryption {
     /// The passphrases. Each must be a single line that is not empty.
     pub passphrases: Vec<Secret>,
+    /// Whether keys are derived from the passphrases quickly, for tests. A release ignores this.
+    pub has_weak_s2k: bool,
     /// The certificates of the recipients.
     pub certificates: Vec<CertificateFile>,
     /// The format of the encrypted data packet.

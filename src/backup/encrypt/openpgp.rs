@@ -44,6 +44,7 @@ pub(super) struct MessageKeys<'a> {
     passphrases: &'a [Secret],
     recipients: Vec<EncryptionKey>,
     seipd: SeipdVersion,
+    s2k_bytes: u32,
 }
 
 impl<'a> MessageKeys<'a> {
@@ -67,7 +68,7 @@ impl<'a> MessageKeys<'a> {
         if to_u64(count) > max {
             return Err(EncryptError::TooManyKeys { count, max });
         }
-        Ok(Self { passphrases, recipients, seipd: encryption.seipd })
+        Ok(Self { passphrases, recipients, seipd: encryption.seipd, s2k_bytes: s2k_bytes(encryption) })
     }
 
     /// Writes the session-key packets, and starts the encrypted packet.
@@ -112,7 +113,7 @@ impl<'a> MessageKeys<'a> {
         }
         for passphrase in self.passphrases {
             let password = Password::from(passphrase.reveal());
-            let s2k = S2K::new_iterated(HASH, s2k_bytes(passphrase))?;
+            let s2k = S2K::new_iterated(HASH, self.s2k_bytes)?;
             let packet: SKESK = match self.seipd {
                 SeipdVersion::V1 => SKESK4::with_password(CIPHER, CIPHER, s2k, session_key, &password)?.into(),
                 SeipdVersion::V2 => SKESK6::with_password(CIPHER, CIPHER, AEAD, s2k, session_key, &password)?.into(),
@@ -123,12 +124,11 @@ impl<'a> MessageKeys<'a> {
     }
 }
 
-/// Returns [`S2K_BYTES`], except for the passphrases of tests in a debug build. Those tests derive thousands of keys.
-fn s2k_bytes(passphrase: &Secret) -> u32 {
-    const TEST_PREFIX: &[u8] = b"insecure-test-";
-    const TEST_BYTES: u32 = 1 << 20;
-    let is_test = cfg!(debug_assertions) && passphrase.reveal().starts_with(TEST_PREFIX);
-    if is_test { TEST_BYTES } else { S2K_BYTES }
+/// Returns [`S2K_BYTES`], unless a test asks for less. The tests derive thousands of keys.
+fn s2k_bytes(encryption: &Encryption) -> u32 {
+    const WEAK_BYTES: u32 = 1 << 20;
+    let is_requested = || encryption.has_weak_s2k || std::env::var_os("VERITAR_TEST_WEAK_S2K").is_some();
+    if cfg!(allows_weak_s2k) && is_requested() { WEAK_BYTES } else { S2K_BYTES }
 }
 
 /// Encrypts the content of a message.

@@ -66,3 +66,27 @@ impl TargetDirectory {
         Ok(())
     }
 }
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn parity_neither_protects_a_changed_archive_nor_replaces_a_file() {
+        let top = tempfile::tempdir().unwrap();
+        let directory = TargetDirectory::lock(top.path()).unwrap();
+        directory.files.write_new("a.tar", b"changed").unwrap();
+        let mut hasher = DigestHasher::new(HashAlgorithms::SHA256);
+        hasher.update(b"written");
+        let archive =
+            PublishedArchive { archive: "a.tar".into(), receipt: "".into(), bytes: 7, digests: hasher.finish() };
+        let layout =
+            ParityLayout { archive: "a.tar".into(), bytes: 7, block_bytes: 4096, blocks: 1, recovery_blocks: 1 };
+        let error = || directory.write_parity(&archive, &layout, None, 1, &false.into()).unwrap_err();
+
+        assert!(error().to_string().contains("has changed"));
+        assert!(!top.path().join(layout.volume_name()).exists());
+        directory.files.write_new(&layout.index_name(), b"other").unwrap();
+        assert!(matches!(error(), PublishError::Exists { .. }));
+    }
+}

@@ -44,3 +44,18 @@ fn digest_of(
     let digests = hasher.finish();
     Ok(digests.sha256.or(digests.blake3).map(|digest| hex(&digest)))
 }
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn an_interrupted_read_gives_no_digest() {
+        let top = tempfile::tempdir().unwrap();
+        let files = crate::TargetDirectory::lock(top.path()).unwrap().files;
+        files.write_new("a.tar", b"content").unwrap();
+        for is_stopped in [false, true] {
+            assert_eq!(digest_of(&*files, "a.tar", HashAlgorithms::SHA256, &is_stopped.into()).is_err(), is_stopped);
+        }
+    }
+}

@@ -322,3 +322,30 @@ fn systemd_units(command: &Command) -> &[OsString] {
         _ => &[],
     }
 }
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_start_is_not_repeated_for_a_locked_node_or_after_the_timeout() {
+        let locked = r#"echo '{"Name":"a","ServerVersion":"20.10","Swarm":{"LocalNodeState":"locked"}}'"#;
+        for (docker, seconds, is_engine_down) in [(locked, 30, false), ("exit 1", 0, true)] {
+            let plan = RestartPlan {
+                start: Command::new("true"),
+                docker: Command::new("sh").args(["-c", docker]),
+                start_timeout: Duration::from_secs(seconds),
+                max_downtime: Duration::ZERO,
+                directory: PathBuf::new(),
+                has_quorum: true,
+                containers: Containers::default(),
+                release_lock: None,
+                leave_locked: false,
+                unlock_key: None,
+            };
+            let context = BackupContext::silent();
+            assert_eq!(plan.start_engine(&context).unwrap_err().is_engine_down, is_engine_down);
+            assert_eq!(context.commands().iter().filter(|run| run.action.starts_with("start")).count(), 1);
+        }
+    }
+}

@@ -81,7 +81,7 @@ impl Sha256 {
     /// Returns the digest of each message. A message may consist of several pieces.
     pub fn of_each(messages: &[&[Bytes]]) -> Vec<[u8; 32]> {
         // Unoptimised lanes hash only a few MB per second, and optimising them would add two minutes to a debug build.
-        let gain = if cfg!(debug_assertions) { LaneGain::None } else { LaneGain::detect() };
+        let gain = if cfg!(unoptimised) { LaneGain::None } else { LaneGain::detect() };
         Self::of_each_with(messages, gain)
     }
 

@@ -206,3 +206,28 @@ impl ManifestDigest {
         self.current.is_empty().then(|| self.hasher.finish())
     }
 }
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_manifest_needs_its_checksum_a_known_version_and_entries_of_bounded_size() {
+        let long_name = "a".repeat(MAX_OBJECT_BYTES);
+        for (version, name, hashed_name, expected) in [
+            (1, "a", "a", "valid"),
+            (1, "a", "b", "SHA-256 is"),
+            (3, "a", "a", "version 3"),
+            (1, &long_name, &long_name, "an entry has more"),
+        ] {
+            let start = |name: &str| {
+                let files = format!(r#""Files":[{{"Path":"{name}","Size":1}}]"#);
+                format!("{{\"PostgreSQL-Backup-Manifest-Version\":{version},{files},\"WAL-Ranges\":[],\n")
+            };
+            let digest = hex(&Sha256::of(start(hashed_name).as_bytes()));
+            let mut reader = ManifestReader::default();
+            reader.update(format!("{}\"Manifest-Checksum\":\"{digest}\"}}\n", start(name)).as_bytes(), drop);
+            assert!(reader.finish().err().as_deref().unwrap_or("valid").starts_with(expected), "{expected}");
+        }
+    }
+}

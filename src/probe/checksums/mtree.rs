@@ -153,3 +153,14 @@ fn unescape(name: &[u8]) -> Vec<u8> {
     }
     plain
 }
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn the_depth_of_directories_is_bounded() {
+        let mut mtree = Mtree::default();
+        assert_eq!((0..=MAX_DEPTH).position(|_| mtree.line(b"a type=dir").is_err()), Some(MAX_DEPTH));
+    }
+}

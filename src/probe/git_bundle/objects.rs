@@ -407,3 +407,17 @@ impl OpenObject {
 fn is_commit_or_tag(kind: &str) -> bool {
     matches!(kind, "commit" | "tag")
 }
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_pack_that_ends_before_its_objects_is_malformed() {
+        let mut search = ObjectSearch::new(ChecksumAlgorithm::Sha1, HashMap::new(), true);
+        search.history.as_mut().unwrap().missing.insert(1);
+        search.start(12, 1);
+        search.update(&[0x91]);
+        assert_eq!(search.finish(100).err(), Some(112));
+    }
+}

@@ -133,3 +133,14 @@ impl<'a> Pbes2<'a> {
         }
     }
 }
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn another_cipher_is_not_taken_for_a_wrong_password() {
+        let decrypted = decrypt_traditional(&format!("AES-128-CBC,{:032}", 0), &[0; 16], b"password");
+        assert_eq!(decrypted.err(), Some(DecryptionError::Unsupported));
+    }
+}

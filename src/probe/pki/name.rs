@@ -144,3 +144,17 @@ pub(super) fn format_time(seconds: i64) -> String {
         Err(_) => format!("{seconds} seconds from 1970"),
     }
 }
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_time_has_no_further_digits_and_a_name_is_bounded() {
+        let value = |content| DerValue { tag: UTC_TIME, content, encoded: &[SEQUENCE, 0], offset: 0 };
+        assert_eq!(parse_time(&value(b"700101000100Z")), Ok(60));
+        assert!(parse_time(&value(b"70010100010000Z")).is_err());
+        assert!(check(&value(&[0; MAX_NAME_BYTES])).is_ok());
+        assert!(check(&value(&[0; MAX_NAME_BYTES + 1])).is_err());
+    }
+}

@@ -37,3 +37,14 @@ pub(super) fn check(numbers: &[&[u8]; 8]) -> Result<(), &'static str> {
     }
     Ok(())
 }
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn one_is_no_factor_of_a_key() {
+        let numbers: [&[u8]; 8] = [&[7], &[5], &[5], &[7], &[1], &[5], &[0], &[1]];
+        assert!(check(&numbers).unwrap_err().contains("not a prime"));
+    }
+}

@@ -284,3 +284,14 @@ fn verify_ed25519(key: &[u8], message: &[u8], signature: &[u8]) -> Option<bool> 
     let key = ed25519_dalek::VerifyingKey::from_bytes(key.try_into().ok()?).ok()?;
     Some(key.verify(message, &ed25519_dalek::Signature::from_slice(signature).ok()?).is_ok())
 }
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn the_parameters_of_pss_must_be_a_sequence() {
+        let parse = |tag| parse_pss(&DerValue { tag, content: b"", encoded: b"", offset: 0 });
+        assert!(parse(SEQUENCE).is_ok() && parse(OID).is_err());
+    }
+}

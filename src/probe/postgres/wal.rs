@@ -295,3 +295,16 @@ impl PageHeader {
         })
     }
 }
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_recycled_segment_is_not_read_as_the_one_in_its_name() {
+        let mut reader = WalReader::new(b"000000010000000000000002");
+        let header: [u32; 10] = [0x0002_D110, 1, 16 << 20, 0, 0, 0, 0, 0, 16 << 20, 8192];
+        reader.update(header.map(u32::to_le_bytes).as_flattened());
+        assert_eq!(reader.finish().problem, "its content belongs to segment 000000010000000000000001");
+    }
+}

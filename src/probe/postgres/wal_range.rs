@@ -68,3 +68,14 @@ fn find_segment<'s>(segments: &[&'s WalSegment], position: u64, timeline: u32) -
         segment.start <= position && position < end && segment.timeline >= timeline
     })
 }
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn too_many_timelines_are_reported_as_a_limit() {
+        let ranges = [WalRange { timeline: 1, start: 0, end: 1 }; MAX_RANGES + 1];
+        assert_eq!(check_wal(&ranges, Vec::new())[0].0, &code::LIMIT_REACHED);
+    }
+}

@@ -367,3 +367,17 @@ fn number_field(bytes: &[u8], wanted: u64) -> Result<u64, Malformed> {
     }
     Ok(found)
 }
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_log_must_reach_its_last_committed_entry() {
+        for (last_index, is_complete) in [(5, true), (4, false)] {
+            let (keys, objects, changes, network) = Default::default();
+            let store = SwarmStore { keys, objects, changes, network, snapshot_index: 0, commit: 5, last_index };
+            assert_eq!(store.finish().is_ok(), is_complete);
+        }
+    }
+}

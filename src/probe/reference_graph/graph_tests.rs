@@ -240,3 +240,10 @@ fn nothing_is_missing_past_the_limit() {
     assert!(!graph.is_limit_reached);
     assert_eq!(graph.finish(1).unwrap_err().code.id, "limit/reached");
 }
+
+#[test]
+fn an_unread_member_leaves_the_references_undecided() {
+    let mut graph = ReferenceGraph::new(&Limits::default());
+    graph.add_unread_member();
+    assert_eq!(graph.finish(1).unwrap_err().code, &code::LIMIT_REACHED);
+}

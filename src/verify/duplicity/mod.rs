@@ -223,3 +223,23 @@ fn all_deleted(last_with_files: i64) -> Finding {
     Finding { fix: Some(fix), ..Finding::new(&code::TAR_NO_FILES, Location::whole(), message) }
         .with_severity(Severity::Error)
 }
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn files_that_cannot_be_listed_are_reported() {
+        for (prefixes, change_bytes, reason) in
+            [(&["a_", "b_"][..], 0, "several jobs"), (&[""], MAX_BYTES + 1, "too many")]
+        {
+            let mut sets = DuplicitySets { change_bytes, ..DuplicitySets::default() };
+            for prefix in prefixes {
+                sets.add_file(format!("{prefix}duplicity-full.20260101T000000Z.manifest").as_bytes());
+            }
+            let chain = sets.finish(|_| {}).unwrap();
+            assert!(chain.finding.unwrap().message.contains(reason));
+            assert_eq!(chain.facts.has_several_jobs, prefixes.len() > 1);
+        }
+    }
+}

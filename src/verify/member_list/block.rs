@@ -101,3 +101,14 @@ fn first_bytes(buffer: &mut Vec<u8>, length: usize) -> &mut [u8] {
     }
     buffer.get_mut(..length).unwrap_or_default()
 }
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_column_that_could_not_be_read_back_is_not_written() {
+        let written = ColumnWriter::default().write(&mut io::sink(), &vec![0; MAX_COLUMN_BYTES + 1]);
+        assert_eq!(written.unwrap_err().kind(), io::ErrorKind::FileTooLarge);
+    }
+}

@@ -211,3 +211,19 @@ impl SetPackets {
 fn file_ids(main: &[u8]) -> impl Iterator<Item = Hash> {
     main.get(12..).unwrap_or_default().as_chunks().0.iter().copied().take(to_usize(le_u32(main, 8)))
 }
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn two_spellings_of_one_path_are_refused() {
+        for (second_name, is_valid) in [("b", true), ("./a", false)] {
+            let main = [&4_u64.to_le_bytes()[..], &2_u32.to_le_bytes(), &[1; 16], &[2; 16]].concat();
+            let description = |name: &str| [&[0; 56], name.as_bytes()].concat();
+            let descriptions = [([1; 16], description("a")), ([2; 16], description(second_name))].into();
+            let set = SetPackets { main: Some(main), descriptions, ..SetPackets::default() };
+            assert_eq!(set.assemble(4).is_ok(), is_valid);
+        }
+    }
+}

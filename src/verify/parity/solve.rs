@@ -85,4 +85,10 @@ mod tests {
         assert!(solve(&field, &bases, [0, 21_845].into_iter()).is_err());
         assert_eq!(solve(&field, &bases, [0, 21_845, 21_846].into_iter()).unwrap().exponents, [0, 21_846]);
     }
+
+    #[test]
+    fn the_size_of_the_matrix_is_bounded() {
+        let solved = solve(&Gf16::new(), &[1; MAX_LOST_BLOCKS + 1], std::iter::empty());
+        assert!(solved.err().unwrap().contains("par2 repair"));
+    }
 }

@@ -287,3 +287,20 @@ impl StripeEncoder {
         Ok(stripe)
     }
 }
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_miscalculation_is_noticed() {
+        let layout =
+            ParityLayout { archive: String::new(), bytes: 4096, block_bytes: 4096, blocks: 1, recovery_blocks: 1 };
+        for difference in [0, 1] {
+            let mut encoder = StripeEncoder::new(&layout, 4096).unwrap();
+            encoder.add(&[7; 4096]);
+            encoder.expected[0] ^= difference;
+            assert_eq!(encoder.finish().is_ok(), difference == 0);
+        }
+    }
+}

@@ -173,7 +173,7 @@ fn a_warning_of_a_run_is_accepted_while_it_lasts() {
     let mut options = String::new();
     for job in ["shop", "wiki", "shop"] {
         back_up(job, "seq -f %g,a 1000");
-        back_up(job, "(seq -f %g,a 990; sleep 2) &");
+        back_up(job, "(seq -f %g,a 990; sleep 2; echo 1,a) &");
         let mail = shell.ok(&format!("veritar audit b -q {options}"));
         assert!(mail.contains("audit/unchecked-writer"), "{job}: {mail}");
         options += &format!(" {}", mail.split('`').find(|text| text.starts_with("--accept-loss")).unwrap());

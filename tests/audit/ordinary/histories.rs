@@ -87,7 +87,11 @@ fn a_draft_keeps_healthy_nights_silent_and_reports_a_stopped_job() {
     for (seed, first, audit) in regular_jobs() {
         let tables: Vec<SeriesTable> = audit.series.drafts.into_iter().filter_map(|draft| draft.table).collect();
         let mut audits = next_nights(seed, &first).map(|night| audit_of(&night, &tables));
-        let is_false_alarm = |audit: &Audit| !is_silent(audit) && !first.has_misleading_names;
+        let is_false_alarm = |audit: &Audit| {
+            let has_real_gaps = || next_nights(seed, &first).any(|night| night.has_overwritten_run);
+            let is_justified = || audit.verdict == Readiness::Ready && has_real_gaps();
+            !(is_silent(audit) || first.has_misleading_names || is_justified())
+        };
         let noisy = audits.find(|audit| is_false_alarm(audit) || audit.series.listed.len() != tables.len());
 
         let stopped = audit_of(&later_history(seed, 40, Some(Mishap::Stopped)), &tables);

@@ -44,6 +44,8 @@ pub(super) struct History {
     /// Whether a copy has left only the times in the names, and those make a punctual job look late: they are in
     /// another zone, or its runs start on either side of midnight.
     pub(super) has_misleading_names: bool,
+    /// Whether two runs around midnight got the same name, which leaves a real gap between the backups.
+    pub(super) has_overwritten_run: bool,
     pub(super) description: String,
 }
 
@@ -217,6 +219,7 @@ pub(super) fn later_history(seed: u64, further_runs: i64, outcome: Option<Mishap
         mishap,
         hides_schedule,
         has_misleading_names,
+        has_overwritten_run: overwritten > 0,
         now,
         zone,
         hours_between_runs: hours,

@@ -105,7 +105,7 @@ fn an_encrypted_series_keeps_the_last_copy_without_naming_it() {
         return;
     }
     let backup = "veritar backup command --name app --path site --to b --passphrase-file key --keep-last 1";
-    let shell = Shell::new(&format!("{SITE}; (umask 077; echo insecure-test-secret > key); {backup}"));
+    let shell = Shell::new(&format!("{SITE}; (umask 077; echo example-secret > key); {backup}"));
     shell.ok("sqlite3 site/shop.db 'DROP TABLE customers'");
     for expected in [1, 0] {
         shell.ok(backup);

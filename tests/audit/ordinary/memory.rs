@@ -204,7 +204,7 @@ fn a_second_audit_opens_only_the_files_that_have_changed() {
     );
     let opened = || {
         shell.ok(r#"strace -f -qq -z -e trace=open,openat -o calls veritar audit b --results r > report
-            sed -n 's|.*["/]b/\([^"]*\)".*|\1|p' calls | sort -u | xargs"#)
+            sed -n 's|.*["/]b/\([^".][^"]*\)".*|\1|p' calls | sort -u | xargs"#)
     };
     assert_eq!(opened(), "notes rows.csv.gz script.sql site wiki.tgz\n");
     assert_eq!(opened(), "\n");

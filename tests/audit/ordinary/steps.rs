@@ -15,7 +15,7 @@ fn files_and_sqlite_come_back_with_only_the_passphrase() {
         return;
     }
     let out = run(r#"
-        mkdir data; seq 99 > "data/it's mine"; (umask 077; echo insecure-test-secret > 'my pw')
+        mkdir data; seq 99 > "data/it's mine"; (umask 077; echo example-secret > 'my pw')
         sqlite3 data/app.db 'create table t(x); insert into t values (42)'
         sqlite3 data/app.db .dump | gzip > 'data/old dump.sql.gz'
         veritar backup command --to b --name site --path data --passphrase-file 'my pw' -q

@@ -17,7 +17,7 @@ use veritar_core::{KnownSecrets, Limits, Secret};
 use veritar_envelope::{Integrity, LayerReport, TrustPolicy, Unwrapped, open_layers};
 use veritar_verify::{Archive, Verdict, verify};
 
-const PASSPHRASE: &str = "insecure-test-porcelain otter";
+const PASSPHRASE: &str = "example-porcelain otter";
 
 pub(super) const COMPRESSIONS: [Compression; 3] = [Compression::None, Compression::Gzip(6), Compression::Zstd(3)];
 
@@ -44,12 +44,15 @@ impl Write for Shared {
 
 pub(super) fn by_passphrase(compression: Compression, seipd: SeipdVersion) -> ArchiveEncoding {
     let passphrases = vec![Secret::new(PASSPHRASE.into())];
-    ArchiveEncoding { compression, encryption: Some(Encryption { passphrases, certificates: Vec::new(), seipd }) }
+    ArchiveEncoding {
+        compression,
+        encryption: Some(Encryption { passphrases, has_weak_s2k: true, certificates: Vec::new(), seipd }),
+    }
 }
 
 pub(super) fn by_certificates(compression: Compression, seipd: SeipdVersion, files: Vec<Vec<u8>>) -> ArchiveEncoding {
     let certificates = files.into_iter().map(|bytes| CertificateFile { name: "backup.pgp".into(), bytes }).collect();
-    ArchiveEncoding { compression, encryption: Some(Encryption { passphrases: Vec::new(), certificates, seipd }) }
+    ArchiveEncoding { compression, encryption: Some(Encryption { certificates, seipd, ..Encryption::default() }) }
 }
 
 /// A new certificate, and its secret key.
@@ -198,12 +201,12 @@ fn any_one_key_decrypts() {
             by_certificates(Compression::Zstd(3), seipd, vec![[&first.0[..], &second.0].concat(), first.0.clone()]);
         let encryption = encoding.encryption.as_mut().unwrap();
         encryption.passphrases =
-            vec![Secret::new(b"insecure-test-one".into()), Secret::new("insecure-test-zw\u{f6}lf \u{2713}".into())];
+            vec![Secret::new(b"example-one".into()), Secret::new("example-zw\u{f6}lf \u{2713}".into())];
         let (content, mut session_keys) = (noise(50_000), vec![]);
         let bytes = encoded(&encoding, &content, 50_000);
         for secrets in [
-            known(&["insecure-test-one"], &[]),
-            known(&["insecure-test-zw\u{f6}lf \u{2713}"], &[]),
+            known(&["example-one"], &[]),
+            known(&["example-zw\u{f6}lf \u{2713}"], &[]),
             known(&[], std::slice::from_ref(&first.1)),
             known(&[], std::slice::from_ref(&second.1)),
         ] {
@@ -268,7 +271,8 @@ fn encoded_backups_pass_the_verification() {
     for compression in sampled(2, COMPRESSIONS) {
         for is_encrypted in [false, true] {
             let passphrases = vec![Secret::new(PASSPHRASE.into())];
-            let encryption = is_encrypted.then(|| Encryption { passphrases, ..Encryption::default() });
+            let encryption =
+                is_encrypted.then(|| Encryption { passphrases, has_weak_s2k: true, ..Encryption::default() });
             let encoding = ArchiveEncoding { compression, encryption };
             let bytes = encoded(&encoding, &content, 10_240);
             let name = format!("dtr-2.9.4-metadata.{}", encoding.extension());

@@ -115,7 +115,7 @@ fn beyond_the_limits_the_largest_item_is_missed_and_the_rest_is_counted() {
 fn retention_keeps_the_last_copy_among_thousands() {
     // The baseline of this many dumps is packed.
     let site = Site { shape: Shape::Databases, count: by_tier(1_300, 5_000), largest: 1 };
-    let shell = Shell::new("mkdir b; echo insecure-test-scale > pass");
+    let shell = Shell::new("mkdir b; echo example-scale > pass");
     let lost = site.count - 2;
     let mut names = Vec::new();
     for lost in [&[][..], &[], &[lost], &[lost]] {

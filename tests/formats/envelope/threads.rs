@@ -434,7 +434,7 @@ impl Sink for FixedAction {
 }
 
 #[test]
-fn pages_are_prefetched_if_small_members_are_skipped() {
+fn pages_are_prefetched_if_members_are_small() {
     let bytes = |member: usize| {
         let content = vec![b'x'; member];
         (0..(8 << 20) / member).fold(Tarball::default(), |tar, _| tar.file("name", &content)).end()
@@ -443,7 +443,7 @@ fn pages_are_prefetched_if_small_members_are_skipped() {
     for (bytes, hashes, action, threads, prefetches) in [
         (&small, HashAlgorithms::NONE, MemberAction::Skip, 2, true),
         (&small, HashAlgorithms::NONE, MemberAction::Skip, 1, false),
-        (&small, HashAlgorithms::NONE, MemberAction::Read, 2, false),
+        (&small, HashAlgorithms::NONE, MemberAction::Read, 2, true),
         (&small, HashAlgorithms::SHA256, MemberAction::Skip, 2, false),
         (&large, HashAlgorithms::NONE, MemberAction::Skip, 2, false),
     ] {

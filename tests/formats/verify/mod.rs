@@ -9,6 +9,7 @@ mod data_folders;
 mod evidence;
 mod extract;
 mod gallery;
+mod rare_faults;
 mod hostile;
 mod library;
 mod limits;

@@ -434,6 +434,8 @@ fn stopped_servers_need_all_their_folders() {
     };
     let missing = ["postgres/missing-folder"];
     assert_eq!(check(&|_| {}, None), [""; 0]);
+    assert_eq!(check(&|members| put(members, "pg_hba.conf", b""), None), missing);
+    assert_eq!(check(&|members| without(members, "base/5/pg_filenode.map"), None), missing);
     assert_eq!(check(&|members| without(members, "pg_wal/"), None), ["postgres/wal-missing"]);
     assert_eq!(check(&|members| without(members, "pg_wal/"), Some(("pg_wal", "/srv/wal"))), ["postgres/wal-missing"]);
     assert_eq!(check(&|members| rename(members, "pg_wal/", "srv/wal/"), Some(("pg_wal", "/srv/wal"))), [""; 0]);

@@ -558,3 +558,25 @@ fn rename_without_replacing(from: &OwnedFd, name: &CStr, to: &OwnedFd, new_name:
         renamed => renamed,
     }
 }
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_discarded_tree_is_not_published() {
+        let top = tempfile::tempdir().unwrap();
+        let staging = Staging::create(&top.path().join("new")).unwrap();
+        staging.discard();
+        assert_eq!(staging.publish(&mut Unpacked::default()).unwrap_err().kind(), io::ErrorKind::Interrupted);
+        assert!(!staging.target().exists());
+    }
+
+    #[test]
+    fn two_extractions_that_start_together_do_not_share_a_target() {
+        let top = tempfile::tempdir().unwrap();
+        let target = std::fs::File::open(&top).unwrap().into();
+        let [own, _other] = [(); 2].map(|()| PrivateDirectory::create(&target).unwrap());
+        assert!(create_marker(&target, &own).unwrap_err().to_string().contains("in use"));
+    }
+}

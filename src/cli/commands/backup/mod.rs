@@ -313,6 +313,7 @@ fn backup_options(common: &CommonArgs, product: &str, secrets: &BackupSecrets) -
     } else {
         Some(Encryption {
             passphrases: secrets.passphrase().cloned().into_iter().collect(),
+            has_weak_s2k: false,
             certificates: common.recipient.iter().map(|path| read_certificate(path)).collect::<Result<_, _>>()?,
             seipd: match common.seipd {
                 Seipd::One => SeipdVersion::V1,

@@ -160,6 +160,10 @@ fn signatures_before_the_content_and_text_signatures_are_verified() {
     let verified = |message: &[u8]| signatures(&read_verifying(message, &secret(), &[public(&alice)]));
     let binary = signature(&alice, SignatureType::Binary, content);
     assert_eq!(verified(&signed(binary.clone(), content)), [GOOD]);
+    let mut anonymous = binary.clone();
+    anonymous.hashed_area_mut().clear();
+    anonymous.unhashed_area_mut().clear();
+    assert_eq!(verified(&signed(anonymous, content)), [UNKNOWN]);
     assert_eq!(verified(&signed(binary, b"one\r\ntwo\r\nthree\r\n\r\n")), [BAD]);
     // Text signatures cover the content with CR LF as line ends, so these could have been exchanged.
     let text = signature(&alice, SignatureType::Text, b"one\r\ntwo\r\nthree\r\n\r\n");

@@ -3,7 +3,7 @@
 use std::path::{Path, PathBuf};
 
 use support::launch::tool;
-use support::{at, program, quick_passphrase, scratch};
+use support::{at, program, scratch};
 
 use super::client::{Client, Task};
 use super::proxy::{Fault, Proxy};
@@ -33,7 +33,7 @@ fn backups_are_published_in_a_store() {
     let folder = scratch();
     let storage = storage(folder.path());
     let back_up = |name: &str, options: &[&str]| {
-        let passphrase = quick_passphrase();
+        let passphrase = support::passphrase();
         let command =
             ["backup", "images", "--directory", storage.to_str().unwrap(), "--to", TARGET, "--archive-name", name];
         run(&server, &server.address, &[&command[..], &["--passphrase-file", &passphrase], options].concat())
@@ -48,7 +48,7 @@ fn backups_are_published_in_a_store() {
     assert!(out.contains("s3://backups/nightly/one.tar.gpg: verified and published"), "{out}");
     assert_eq!(names(), ["one.tar.gpg", "one.tar.gpg.manifest.json"]);
     // The receipt is compared with the archive.
-    let verify = ["verify", "s3://backups/nightly/", "--passphrase-file", &quick_passphrase(), "--format", "json"];
+    let verify = ["verify", "s3://backups/nightly/", "--passphrase-file", &support::passphrase(), "--format", "json"];
     let (code, report, error) = run(&server, &server.address, &verify);
     let report: serde_json::Value = serde_json::from_str(&report).unwrap();
     assert_eq!((code, report["archives"].as_array().unwrap().len()), (0, 1), "{error}");
@@ -171,7 +171,7 @@ fn archives_can_be_locked() {
     let folder = scratch();
     let storage = storage(folder.path());
     let back_up_by = |address: &str, target: &str, options: &[&str]| {
-        let passphrase = quick_passphrase();
+        let passphrase = support::passphrase();
         let command = ["backup", "images", "--directory", storage.to_str().unwrap(), "--to", target];
         run(&server, address, &[&command[..], options, &["--passphrase-file", &passphrase]].concat())
     };

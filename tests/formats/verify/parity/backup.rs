@@ -16,7 +16,7 @@ impl Folder {
     /// With data for an archive of 48 blocks.
     fn with_data() -> Self {
         let folder = Self::new();
-        folder.shell("mkdir -m 755 backups data; (umask 077; echo 'insecure-test-passphrase' > passphrase)");
+        folder.shell("mkdir -m 755 backups data; (umask 077; echo 'example-passphrase' > passphrase)");
         folder.write("data/file", &noise("data", 46 * BLOCK + 1000));
         folder
     }

@@ -16,7 +16,7 @@ use veritar_testkit::tarball::Tarball;
 use crate::archive::salvage::{MEMBERS, archive};
 use crate::verify::parity::{Folder, noise};
 
-const PASSPHRASE: &[u8] = b"insecure-test-passphrase";
+const PASSPHRASE: &[u8] = b"example-passphrase";
 const GPG: &str =
     "gpg --batch --quiet --homedir . --pinentry-mode loopback --passphrase-file passphrase --s2k-count 1048576";
 const REPAIR: &str = "veritar repair old --to new --passphrase-file passphrase";
