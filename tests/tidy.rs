@@ -151,6 +151,9 @@ const RESTRICTED: &[(&str, &[&str])] = &[
     (
         "std::env",
         &[
+            "backup/build.rs",
+            "io/build.rs",
+            "backup/encrypt/openpgp.rs",
             "cli/",
             "main.rs",
             "backup/level/source_tree.rs",
@@ -160,7 +163,7 @@ const RESTRICTED: &[(&str, &[&str])] = &[
             "io/source/object/",
         ],
     ),
-    ("println!", &["cli/"]),
+    ("println!", &["backup/build.rs", "io/build.rs", "cli/"]),
     ("print!(", &["cli/"]),
     ("stdout()", &["cli/", "backup/swarm/downtime.rs"]),
     // `io/process/mod.rs` calls `take_stderr()` of a child process.
@@ -169,6 +172,8 @@ const RESTRICTED: &[(&str, &[&str])] = &[
     (
         "Serialize",
         &[
+            "verify/search/kind.rs",
+            "verify/search/known_kinds.rs",
             "core/code.rs",
             "core/formats.rs",
             "core/kind.rs",

@@ -38,7 +38,8 @@ pub(crate) struct SharedExpression {
     path: Vec<u8>,
     /// The groups in `path`, if it has matched.
     pub(crate) groups: Option<CaptureLocations>,
-    /// The number of the last path for which the expression was a candidate, and whether it was one for the path before.
+    /// The number of the last path for which the expression was a candidate, and whether it was one for the path
+    /// before.
     number: u64,
     follows_last_path: bool,
     searches: u64,

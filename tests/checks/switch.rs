@@ -1,8 +1,8 @@
 // `run` appends this file to `src/core/lib.rs` in its copy of the sources.
 //
 // Tests clear the environment of their children. The orders therefore arrive in RLIMIT_LOCKS, which every process
-// inherits, and which Linux ignores. The soft limit is the check to switch off. If it is zero, the checks that apply are
-// recorded for the test whose number is the hard limit.
+// inherits, and which Linux ignores. The soft limit is the check to switch off. If it is zero, the checks that apply
+// are recorded for the test whose number is the hard limit.
 
 /// Is called when the condition of a check is true. Returns whether the check takes effect.
 #[expect(unsafe_code, reason = "this crate has no wrapper for system calls")]

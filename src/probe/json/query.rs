@@ -20,7 +20,8 @@ pub(super) enum Purpose {
     Scheme(String),
     /// The value fills a placeholder in a template of the setting `defines`. Both are identified by their index.
     Defines { template: usize, placeholder: usize },
-    /// The value must be unique. `index` is the position of its pointer in the setting `unique`, and `name` describes it.
+    /// The value must be unique. `index` is the position of its pointer in the setting `unique`, and `name`
+    /// describes it.
     Unique { index: usize, name: Arc<str> },
     /// The value is the size of the item that the document defines.
     Size,
