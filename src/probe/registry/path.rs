@@ -10,7 +10,7 @@ use veritar_core::{base_name, escaped, from_hex, is_lower_hex, normalized, paren
 fn components(path: &[u8]) -> SmallVec<[&[u8]; 24]> {
     let mut start = 0;
     let ends = memchr::memchr_iter(b'/', path).chain([path.len()]);
-    ends.map(|end| &path[std::mem::replace(&mut start, end + 1)..end]).collect()
+    ends.filter_map(|end| path.get(std::mem::replace(&mut start, end.saturating_add(1))..end)).collect()
 }
 
 /// Checks that `text` is a SHA-256 as registries write it: 64 lower-case hexadecimal digits.
