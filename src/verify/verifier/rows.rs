@@ -50,13 +50,15 @@ impl Batch {
     }
 }
 
+type PendingResults = Receiver<Vec<ProbeResult>>;
+
 pub(super) struct RowQueue {
     workers: Option<WorkerPool>,
     collected: Option<Batch>,
     /// Whether the last row of `collected` is being read.
     pub(super) is_reading: bool,
     /// The batches, each with the channel for its results if a worker has it.
-    started: VecDeque<(Arc<Batch>, Option<Receiver<Vec<ProbeResult>>>)>,
+    started: VecDeque<(Arc<Batch>, Option<PendingResults>)>,
     spare: Option<ContentBuffer>,
 }
 
