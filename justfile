@@ -86,6 +86,7 @@ package:
     program=target/{{linux}}/symbols/veritar
     rm -rf target/package
     mkdir -p target/package/{man,bash,zsh,fish}
+    packaging/licences.py > target/package/LICENSE-THIRD-PARTY
     $program man --to target/package/man
     $program completions bash > target/package/bash/veritar
     $program completions zsh > target/package/zsh/_veritar
@@ -105,7 +106,7 @@ release: package
     files=target/release-files
     rm -rf $files && mkdir -p $files
     cp target/debian/*.deb target/debian/*.ddeb target/generate-rpm/*.rpm $files
-    packaging/archive.sh target/{{linux}}/symbols/veritar {{linux}} $files
+    packaging/archive.sh target/{{linux}}/symbols/veritar {{linux}} target/package/LICENSE-THIRD-PARTY $files
     cargo cyclonedx --format json --override-filename veritar.cdx
     mv veritar.cdx.json $files/veritar-{{linux}}.cdx.json
     rm -f fuzz/veritar.cdx.json src/*/veritar.cdx.json

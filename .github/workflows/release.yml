@@ -53,7 +53,8 @@ jobs:
           persist-credentials: false
       - run: rustup default 1.95
       - run: cargo build --locked --profile dist
-      - run: packaging/archive.sh target/dist/veritar aarch64-apple-darwin target/release-files
+      - run: packaging/licences.py > target/licences
+      - run: packaging/archive.sh target/dist/veritar aarch64-apple-darwin target/licences target/release-files
       - run: target/dist/veritar extract target/release-files/*.tar.gz --to target/extracted
       - run: target/extracted/veritar/veritar verify corpus/kept/ucp-mke-3.4.5.tar.gpg --passphrase-command 'cat corpus/passphrase'
       - run: gh release upload "$GITHUB_REF_NAME" --clobber target/release-files/*-*

@@ -87,3 +87,13 @@ fn packages_install_the_same_files() {
         assert!(names.iter().any(|name| name.starts_with(start) && name.ends_with(end)), "{source} does not exist");
     }
 }
+
+#[test]
+fn images_and_examples_name_this_version() {
+    let mention = regex::Regex::new(r"veritar(?:[-_:]|@v)(\d+\.\d+\.\d+)").unwrap();
+    for name in ["justfile", "examples/kubernetes.yaml", "docs/automation.md", "docs/reference/installation.md"] {
+        let text = fs::read_to_string(root().join(name)).unwrap();
+        let versions: BTreeSet<String> = mention.captures_iter(&text).map(|found| found[1].to_owned()).collect();
+        assert_eq!(Vec::from_iter(versions), [env!("CARGO_PKG_VERSION")], "{name}");
+    }
+}

@@ -7,7 +7,7 @@ use support::{programs, python_modules, root};
 const RELEASE: &str = r#"
     printf '#!/bin/sh\nexec "%s" "$@"\n' "$(command -v veritar)" > program
     files=site/team/veritar/releases/download/v1
-    "$root/packaging/archive.sh" program "$(uname -m)-unknown-linux-gnu" $files
+    "$root/packaging/archive.sh" program "$(uname -m)-unknown-linux-gnu" "$root/LICENSE-MIT" $files
     (cd $files; sha256sum * > SHA256SUMS)
     touch port; python3 -u -m http.server --bind 127.0.0.1 --directory site 0 > port 2> requests &
     trap "kill $!" EXIT
