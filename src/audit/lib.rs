@@ -33,11 +33,11 @@
 //! use veritar_audit::{AuditOptions, PartKind, Readiness, audit};
 //! use veritar_core::KnownSecrets;
 //! use veritar_report::{ArchiveReport, archive_record};
-//! use veritar_verify::{VerifyOptions, verify_with_facts};
+//! use veritar_verify::{Request, VerifyOptions, verify_with_facts};
 //! # std::env::set_current_dir("../..")?;
 //!
 //! let path = "corpus/good/ucp-mke-3.4.5.tar";
-//! let outcome = verify_with_facts(path, &VerifyOptions::default(), &mut KnownSecrets::default())?;
+//! let outcome = verify_with_facts(path, Request::default(), &VerifyOptions::default(), &mut KnownSecrets::default())?;
 //! let record = archive_record(&ArchiveReport::Outcome(Box::new(outcome)), None);
 //!
 //! let mut options = AuditOptions::at(jiff::Timestamp::now());

@@ -132,3 +132,17 @@ impl Details for AuditDetails<'_> {
         Ok(())
     }
 }
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn the_held_lists_do_not_grow_beyond_their_limit() {
+        let total_bytes = Arc::new(MAX_HELD_BYTES.into());
+        let mut list =
+            GrowingList(HeldList { spool: Spool::default(), published: Arc::default(), total_bytes }, Vec::new());
+        assert!(list.write(b"a").is_ok());
+        assert!(list.write(b"b").is_err());
+    }
+}

@@ -64,8 +64,10 @@ pub(crate) fn exceeded_age_rules(record: &ArchiveRecord, options: &AuditOptions)
     for rule in record.facts.iter().flat_map(|facts| &facts.age_rules) {
         let age = options.restore_time.as_second().saturating_sub(rule.time);
         if age > rule.max_seconds {
-            let [name, set] = [record.file_name(), &rule.set].map(|text| escaped_short(text.as_bytes()));
-            let [age, limit] = [age, rule.max_seconds].map(human_duration);
+            let name = escaped_short(record.file_name().as_bytes());
+            let set = escaped_short(rule.set.as_bytes());
+            let age = human_duration(age);
+            let limit = human_duration(rule.max_seconds);
             let message = format!("{name} is {age} old, but the rule set {set} allows {limit}");
             let finding = Finding::new(&code::RULE_TOO_OLD, Location::whole(), message).with_severity(rule.severity);
             findings.push(options.severities.apply(finding));

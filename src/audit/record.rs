@@ -62,7 +62,23 @@ pub(crate) fn decay_warning(record: &ArchiveRecord, reason: &str) -> veritar_cor
     warning.with_severity(Severity::Warning)
 }
 
-/// Returns further sentences about the errors with which a flawed archive is restored.
+/// What a restore loses, and sentences about the choice of its archives.
+pub(crate) struct RestoreLoss {
+    pub(crate) lost: String,
+    pub(crate) remarks: Vec<String>,
+}
+
+impl std::fmt::Display for RestoreLoss {
+    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+        f.write_str(&self.lost)?;
+        for remark in &self.remarks {
+            write!(f, ". {remark}")?;
+        }
+        Ok(())
+    }
+}
+
+/// Returns sentences about the errors with which a flawed archive is restored.
 pub(crate) fn describe_flaws(record: &ArchiveRecord) -> Option<String> {
     let codes = flaws(record)?;
     let first_of = |code: &&Code| record.problems().find(|problem| problem.code == code.id);
@@ -72,15 +88,14 @@ pub(crate) fn describe_flaws(record: &ArchiveRecord) -> Option<String> {
         count if count > to_u64(examples.len()) => format!("{count} errors"),
         _ => "errors".to_owned(),
     };
-    (!examples.is_empty())
-        .then(|| format!(". No backup passes, so the steps use {name}. Its {errors} include: {}", examples.join("; ")))
+    Some(format!("No backup passes, so the steps use {name}. Its {errors} include: {}", examples.join("; ")))
 }
 
-/// Returns further sentences that offer a flawed archive in place of an older one that passes.
+/// Returns sentences that offer a flawed archive in place of an older one that passes.
 pub(crate) fn offer_flawed(record: &ArchiveRecord) -> Option<String> {
     let options = severity_options(&flaws(record)?);
     Some(format!(
-        ". The archive {} is newer, and only flawed: {}. To restore that one, add `{options}`",
+        "The archive {} is newer, and only flawed: {}. To restore that one, add `{options}`",
         record.source,
         record.failure()?
     ))

@@ -125,6 +125,9 @@ impl Tree<'_> {
                 root.metadata().map(|metadata| metadata.len())
             };
             size.map_err(|error| {
+                if error.kind() == std::io::ErrorKind::Interrupted {
+                    return BackupError::Stopped;
+                }
                 BackupError::Refused(format!("failed to read {}: {error}; check the path", escaped_path(root)))
             })
         };

@@ -167,8 +167,8 @@ pub use level::{
 };
 pub use product::{Inspection, ProductFormat, ProductReport};
 pub use publish::{
-    ArchiveCondition, ArchiveWriter, Inventory, JobSelection, KeepReason, PendingArchive, PublishedArchive,
-    RESERVE_BYTES, ReadBack, StoredArchive, WrittenArchive, check_mounted, expired_failed, plan_deletions,
+    ArchiveWriter, Inventory, JobSelection, KeepReason, PendingArchive, PublishedArchive, RESERVE_BYTES, ReadBack,
+    StoredArchive, StoredFileState, WrittenArchive, check_mounted, expired_failed, plan_deletions,
 };
 pub use secret_change::{EarlierArchives, Opening, compare_secrets};
 pub use series::join_series;

@@ -1,8 +1,6 @@
 //! Says what findings mean. Their severity decides the verdict, and their kind decides their order, their wording, and
 //! whether a quiet run prints them.
 
-use std::cmp::Reverse;
-
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
@@ -95,26 +93,28 @@ fn is_part_of_registry_image(member: &[u8]) -> bool {
 
 /// The position of a finding in every text for people. The most serious finding has the lowest value.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
-pub struct Precedence {
-    severity: Reverse<Severity>,
-    /// The errors that decide the verdict come first. A passphrase would not help with a truncated archive.
-    is_inconclusive: bool,
-    kind: FindingKind,
-    /// A missing member comes before its consequences, such as a certificate without a key.
-    names_missing_member: Reverse<bool>,
-}
+pub struct Precedence(u16);
 
 impl Precedence {
     /// Ranks a finding with these properties.
     #[must_use]
     pub fn new(code: &Code, severity: Severity, kind: FindingKind) -> Self {
-        let is_inconclusive = severity == Severity::Error && code.on_error == OnError::Inconclusive;
-        Self {
-            severity: Reverse(severity),
-            is_inconclusive,
-            kind,
-            names_missing_member: Reverse(*code == code::RULE_MISSING),
-        }
+        // The errors that decide the verdict come first. A passphrase would not help with a truncated archive.
+        let hundreds = match (severity, code.on_error) {
+            (Severity::Error, OnError::Fail) => 0,
+            (Severity::Error, OnError::Inconclusive) => 1,
+            (Severity::Warning, _) => 2,
+            (Severity::Info, _) => 3,
+        };
+        // A missing member comes before its consequences, such as a certificate without a key.
+        let units = u16::from(*code != code::RULE_MISSING);
+        Self(100 * hundreds + 10 * kind as u16 + units)
+    }
+
+    /// Returns a number that sorts in the same way.
+    #[must_use]
+    pub fn position(self) -> u16 {
+        self.0
     }
 }
 

@@ -29,11 +29,49 @@ pub enum Format {
     OpenSsl,
 }
 
+/// The properties of a compression format.
+pub(crate) struct Compression {
+    /// The first bytes of a stream, if they are rare enough to be searched for.
+    pub(crate) magic: Option<&'static [u8]>,
+    is_slow: bool,
+}
+
 impl Format {
+    /// The formats that can be found after damage or text. If two fit equally well, the first one is taken.
+    pub(crate) const SEARCHED: [Self; 7] =
+        [Self::Xz, Self::Bzip2, Self::Lzip, Self::Zstd, Self::Gzip, Self::Lz4, Self::OpenPgp];
+
+    /// A format that gets a magic here also belongs in [`Self::SEARCHED`].
+    pub(crate) fn compression(self) -> Option<Compression> {
+        match self {
+            Self::Gzip => Some(Compression { magic: Some(b"\x1F\x8B\x08"), is_slow: false }),
+            Self::Zstd => Some(Compression { magic: Some(b"\x28\xB5\x2F\xFD"), is_slow: false }),
+            Self::Lz4 => Some(Compression { magic: Some(b"\x04\x22\x4D\x18"), is_slow: false }),
+            Self::Xz => Some(Compression { magic: Some(b"\xFD7zXZ\0"), is_slow: true }),
+            Self::Bzip2 => Some(Compression { magic: Some(b"BZh"), is_slow: true }),
+            Self::Lzip => Some(Compression { magic: Some(b"LZIP"), is_slow: true }),
+            Self::Compress => Some(Compression { magic: None, is_slow: true }),
+            Self::OpenPgp
+            | Self::Age
+            | Self::OpenSsl
+            | Self::Zip
+            | Self::Tar
+            | Self::Cpio
+            | Self::File
+            | Self::Folder => None,
+        }
+    }
+
+    /// Whether decoding takes much longer than hashing the result.
+    #[doc(hidden)]
+    pub fn is_slow_to_decode(self) -> bool {
+        self.compression().is_some_and(|compression| compression.is_slow)
+    }
+
     /// Whether it is a compression format.
     #[doc(hidden)]
     pub fn is_compression(self) -> bool {
-        matches!(self, Self::Gzip | Self::Zstd | Self::Xz | Self::Bzip2 | Self::Lzip | Self::Lz4 | Self::Compress)
+        self.compression().is_some()
     }
 
     /// Whether a layer in this format may be encrypted.

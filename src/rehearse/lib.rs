@@ -494,7 +494,9 @@ mod tests {
         let directory = tempfile::tempdir().unwrap();
         let (file, mut secrets) = (directory.path().join("backup.tar"), KnownSecrets::default());
         std::fs::write(&file, verified).unwrap();
-        let outcome = verify_with_facts(&*file, &VerifyOptions::default(), &mut secrets).unwrap();
+        let outcome =
+            verify_with_facts(&*file, veritar_verify::Request::default(), &VerifyOptions::default(), &mut secrets)
+                .unwrap();
         std::fs::write(&file, found).unwrap();
         let archive = VerifiedArchive { outcome: &outcome, duration: Duration::ZERO, path: &ArchivePath::from(&*file) };
 

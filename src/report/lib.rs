@@ -16,11 +16,11 @@
 //! ```
 //! use veritar_core::KnownSecrets;
 //! use veritar_report::{ArchiveReport, report_document, write_json, write_text};
-//! use veritar_verify::{VerifyOptions, verify_with_facts};
+//! use veritar_verify::{Request, VerifyOptions, verify_with_facts};
 //! # std::env::set_current_dir("../..")?;
 //!
 //! let path = "corpus/good/ucp-mke-3.4.5.tar";
-//! let outcome = verify_with_facts(path, &VerifyOptions::default(), &mut KnownSecrets::default())?;
+//! let outcome = verify_with_facts(path, Request::default(), &VerifyOptions::default(), &mut KnownSecrets::default())?;
 //! let reports = [ArchiveReport::Outcome(Box::new(outcome))];
 //!
 //! let (mut text, verbose) = (Vec::new(), false);
@@ -40,6 +40,7 @@ mod diff;
 mod directory_diff;
 mod earlier;
 mod evidence;
+mod findings;
 mod found;
 mod frame;
 mod github;
@@ -50,6 +51,7 @@ mod layers;
 mod library;
 mod lines;
 mod listing;
+mod missing;
 mod overview;
 mod pipeline;
 mod prometheus;
@@ -65,10 +67,12 @@ mod vendor;
 mod workflow_commands;
 
 pub use archive_report::{ArchiveReport, empty_directory};
+pub use cause::deciding_finding;
 pub use diff::{Compared, ComparedSides, DiffResult, write_diff};
 pub use directory_diff::{ComparedDirectory, Completeness, write_directory_diff};
 pub use earlier::is_report;
 pub use evidence::{Claim, SigningKey, write_intoto};
+pub use findings::{explain_finding, write_code, write_message};
 pub use found::{FoundMember, write_found, write_found_document, write_found_lines};
 pub use frame::{ListedFrame, write_frame};
 pub use github::{write_github, write_github_summary};
@@ -95,5 +99,5 @@ pub use sarif::write_sarif;
 pub use schema::{diff_schema, directory_diff_schema, receipt_schema, report_schema, rules_schema, schema_of};
 pub use summary::Summary;
 pub use terminal::{checks_made, missing_checksums, write_problems};
-pub use text::{DIMMED, GREEN, RED, YELLOW, explain_finding, styled_verdict, write_code, write_message, write_text};
+pub use text::{DIMMED, GREEN, RED, YELLOW, styled_verdict, write_text, write_text_without_verdict};
 pub use workflow_commands::{escape_workflow_commands, listed_name};

@@ -11,17 +11,17 @@ use veritar_history::document::Overall;
 use veritar_verify::Verification;
 
 use crate::archive_report::ArchiveReport;
+use crate::cause::{deciding_finding, ranked};
+use crate::findings::{location, write_finding_at};
+use crate::missing::write_missing_parts;
 use crate::prose::TextWriter;
 use crate::summary::Summary;
 use crate::terminal::{is_about_repair, is_short, unknown_result, write_pass_line, write_problems};
-use crate::text::{
-    self, count_problems, deciding_finding, doubting_warning, lacks_only_rules, location, subject, verdict_reason,
-    write_finding_at, write_report,
-};
+use crate::text::{self, count_problems, doubting_warning, lacks_only_rules, subject, verdict_reason, write_report};
 use crate::vendor::write_vendor_check;
 
-/// The most findings that are explained for one archive, in addition to the one that decided the verdict.
-const MAX_FINDINGS: usize = 9;
+/// The most findings that are explained for one archive.
+const MAX_FINDINGS: usize = 10;
 
 /// Writes the line for an archive, and the reasons if it does not pass. With `verbose`, it writes the same full report
 /// as [`write_text`](crate::write_text).
@@ -53,7 +53,6 @@ pub fn write_archive_lines(out: &mut dyn TextWriter, report: &ArchiveReport, ver
     out.headline(&subject, &format!("{}{warnings}", verdict_reason(outcome)))?;
 
     let Some(deciding) = deciding_finding(outcome) else { return Ok(()) };
-    write_finding_at(out, deciding, &location(deciding, outcome))?;
     write_equally_severe_findings(out, outcome, deciding)?;
     // Before the user accepts an inconclusive archive, they must see any warning that suggests damage.
     if report.verdict() == Overall::Inconclusive
@@ -65,16 +64,16 @@ pub fn write_archive_lines(out: &mut dyn TextWriter, report: &ArchiveReport, ver
     write_vendor_check(out, outcome)
 }
 
-/// Writes the other findings that have the same severity as the `deciding` one, up to [`MAX_FINDINGS`].
+/// Writes the findings that have the same severity as the `deciding` one, up to [`MAX_FINDINGS`].
 fn write_equally_severe_findings(
     out: &mut dyn TextWriter,
     outcome: &Verification,
     deciding: &Finding,
 ) -> io::Result<()> {
-    let is_other = |finding: &&Finding| finding.severity == deciding.severity && !std::ptr::eq(*finding, deciding);
-    let mut others: Vec<&Finding> = outcome.findings.iter().filter(is_other).collect();
-    others.sort_by_cached_key(|finding| finding.precedence());
-    let mut others = others.into_iter();
+    let mut findings: Vec<&Finding> = ranked(outcome).into_iter().map(|(finding, _)| finding).collect();
+    findings.retain(|finding| finding.severity == deciding.severity);
+    write_missing_parts(out, &mut findings, outcome)?;
+    let mut others = findings.into_iter();
     for finding in others.by_ref().take(MAX_FINDINGS) {
         write_finding_at(out, finding, &location(finding, outcome))?;
     }

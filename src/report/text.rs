@@ -1,4 +1,4 @@
-//! Writes the full text report for people. It begins and ends with the verdict, and lists the findings by severity.
+//! Writes the full text report for people. It begins and ends with the verdict, and the findings precede the facts.
 //! Scripts may read its first line, its last line and its labelled rows. A terminal gets the short report of
 //! `terminal/` instead, unless the user asks for details.
 //!
@@ -9,18 +9,20 @@ use std::fmt::Write as _;
 use std::io;
 
 use anstyle::{AnsiColor, Style};
-use veritar_core::code::{self, Code, OnError, Severity};
+use veritar_core::code::{self, Code, Severity};
 use veritar_core::{
-    Area, Container, Finding, FindingKind, LayerFormat, counted, counted_as, escaped, escaped_message, escaped_short,
+    Container, Finding, FindingKind, LayerFormat, counted, counted_as, escaped, escaped_message, escaped_short,
     human_bytes, to_u64,
 };
 use veritar_history::document::Overall;
 use veritar_rule::{ARCHIVE_ONLY, CoverageStatus};
-use veritar_verify::{Outcome, Verdict, Verification};
+use veritar_verify::{Outcome, Verification};
 
 use crate::archive_report::ArchiveReport;
-use crate::cause::{first_damage, follows_from};
+use crate::cause::{deciding_finding, ranked};
 use crate::counts::{result_without_problems, write_unlisted};
+use crate::findings::{location, write_explanation, write_location, write_message};
+use crate::missing::write_missing_parts;
 use crate::prose::TextWriter;
 use crate::row::{row_label, write_row};
 use crate::summary::Summary;
@@ -33,15 +35,11 @@ pub const RED: Style = AnsiColor::Red.on_default().bold();
 pub const YELLOW: Style = AnsiColor::Yellow.on_default().bold();
 /// The style of passing verdicts.
 pub const GREEN: Style = AnsiColor::Green.on_default().bold();
-const CYAN: Style = AnsiColor::Cyan.on_default();
 /// The style of labels and details.
 pub const DIMMED: Style = Style::new().dimmed();
 
 /// Informational findings that are always shown, because they matter for a restore.
 pub(crate) const RESTORE_ADVICE: [&Code; 3] = [&code::SQL_NO_END, &code::TAR_ACCESS_TIMES, &code::CERTIFICATE_EXPIRED];
-
-/// The `fix` of a finding that needs none. It is not shown.
-pub(crate) const NO_FIX: &str = "No action is needed.";
 
 /// Without `verbose`, at most this many findings with the same explanation are shown.
 const MAX_ALIKE: usize = 5;
@@ -112,9 +110,7 @@ pub(crate) fn write_report(out: &mut dyn TextWriter, report: &ArchiveReport, ver
         return write_short_report(out, outcome);
     }
     out.headline(&subject, &count_problems(outcome))?;
-    write_facts(out, outcome)?;
-    write_secrets(out, outcome, verbose)?;
-    write_all_findings(out, outcome, verbose)?;
+    write_findings_and_facts(out, outcome, verbose)?;
     if out.width().is_some() && lacks_only_rules(outcome) {
         return Ok(());
     }
@@ -123,30 +119,54 @@ pub(crate) fn write_report(out: &mut dyn TextWriter, report: &ArchiveReport, ver
     out.headline(&subject, &verdict_reason(outcome))
 }
 
-/// Writes the findings from the most severe down, and groups those that have the same explanation.
-fn write_all_findings(out: &mut dyn TextWriter, outcome: &Verification, verbose: bool) -> io::Result<()> {
-    let mut findings: Vec<&Finding> = outcome.findings.iter().collect();
+/// Writes the full report without its first and last line, for a caller that states the verdict itself.
+///
+/// # Errors
+/// The output could not be written.
+pub fn write_text_without_verdict(out: &mut dyn TextWriter, outcome: &Verification, verbose: bool) -> io::Result<()> {
+    write_findings_and_facts(out, outcome, verbose)?;
+    write_coverage(out, outcome, verbose)?;
+    out.prose(&row_label("summary"), &verdict_reason(outcome))
+}
+
+fn write_findings_and_facts(out: &mut dyn TextWriter, outcome: &Verification, verbose: bool) -> io::Result<()> {
+    let mut findings: Vec<&Finding> = ranked(outcome).into_iter().map(|(finding, _)| finding).collect();
     // On a terminal, the first line and the advice at the end already say this.
     if out.width().is_some() && lacks_only_rules(outcome) {
         findings.retain(|finding| *finding.code != code::RULES_NONE);
     }
-    findings.sort_by_cached_key(|finding| finding.precedence());
-
-    let is_shown =
-        |finding: &Finding| verbose || finding.severity > Severity::Info || RESTORE_ADVICE.contains(&finding.code);
-    let (mut shown, notes): (Vec<&Finding>, Vec<&Finding>) =
-        findings.into_iter().partition(|finding| is_shown(finding));
-    while let Some(first) = shown.first().copied() {
-        let (alike, others): (Vec<&Finding>, Vec<&Finding>) =
-            shown.into_iter().partition(|finding| has_same_explanation(first, finding));
-        write_findings(out, &alike, outcome, verbose)?;
-        shown = others;
-    }
+    let (problems, notes): (Vec<&Finding>, Vec<&Finding>) =
+        findings.into_iter().partition(|finding| finding.severity > Severity::Info);
+    write_in_groups(out, problems, outcome, verbose)?;
     write_unlisted(out, outcome)?;
-    if !notes.is_empty() {
-        writeln!(out, "{DIMMED}{} not shown (--verbose){DIMMED:#}", counted(notes.len(), "note"))?;
+
+    write_facts(out, outcome)?;
+    write_secrets(out, outcome, verbose)?;
+
+    let (shown, hidden): (Vec<&Finding>, Vec<&Finding>) =
+        notes.into_iter().partition(|note| verbose || RESTORE_ADVICE.contains(&note.code));
+    write_in_groups(out, shown, outcome, verbose)?;
+    if !hidden.is_empty() {
+        writeln!(out, "{DIMMED}{} not shown (--verbose){DIMMED:#}", counted(hidden.len(), "note"))?;
     }
     Ok(())
+}
+
+/// Writes `findings`, and groups those that share an explanation.
+fn write_in_groups(
+    out: &mut dyn TextWriter,
+    mut findings: Vec<&Finding>,
+    outcome: &Verification,
+    verbose: bool,
+) -> io::Result<()> {
+    loop {
+        if !verbose {
+            write_missing_parts(out, &mut findings, outcome)?;
+        }
+        let Some(first) = findings.first().copied() else { return Ok(()) };
+        let alike: Vec<&Finding> = findings.extract_if(.., |finding| has_same_explanation(first, finding)).collect();
+        write_findings(out, &alike, outcome, verbose)?;
+    }
 }
 
 /// The beginning of a line about an archive: its verdict and its name.
@@ -185,9 +205,8 @@ pub(crate) fn count_problems(outcome: &Verification) -> String {
 
     let mut counts = Vec::new();
     if error_count > 0 {
-        let errors = outcome.findings.iter().filter(|finding| finding.severity == Severity::Error);
-        let symptoms =
-            first_damage(outcome).map_or(0, |cause| errors.filter(|error| follows_from(error, cause, outcome)).count());
+        let errors = ranked(outcome).into_iter().filter(|(finding, _)| finding.severity == Severity::Error);
+        let symptoms = errors.filter(|(_, rank)| rank.is_symptom).count();
         let cause = if symptoms > 0 && to_u64(symptoms) + 1 == error_count { " with one cause" } else { "" };
         counts.push(counted(error_count, "error") + cause);
     }
@@ -228,14 +247,6 @@ pub(crate) fn relies_on_receipt(outcome: &Outcome) -> bool {
 
 fn severity_of_missing_rules(outcome: &Outcome) -> Option<Severity> {
     outcome.findings.iter().find(|finding| *finding.code == code::RULES_NONE).map(|finding| finding.severity)
-}
-
-/// The finding that decided the verdict, unless the archive passes.
-pub(crate) fn deciding_finding(outcome: &Outcome) -> Option<&Finding> {
-    if outcome.verdict == Verdict::Pass {
-        return None;
-    }
-    outcome.findings.iter().min_by_key(|finding| (finding.precedence(), finding.rule.is_some()))
 }
 
 /// The most severe finding, or what was checked if the archive passes.
@@ -471,68 +482,6 @@ fn write_findings(
     }
 }
 
-/// The member and the offset of a finding.
-pub(crate) fn location(finding: &Finding, outcome: &Verification) -> String {
-    let is_directory = outcome.packaging().is_directory();
-    let mut location = Vec::new();
-    if let Some(entry) = &finding.location.entry {
-        location.push(format!("{} {}", if is_directory { "file" } else { "member" }, escaped_short(entry)));
-    } else if let Some(root) = finding.root.as_ref().filter(|root| !root.is_empty()) {
-        location.push(format!("directory {}", escaped_short(root)));
-    }
-    if let Some(offset) = finding.location.offset {
-        let stream = match outcome.layers.get(usize::from(finding.location.depth.0)) {
-            Some(_) if is_directory => "of the directory's content".to_owned(),
-            Some(layer) => format!("of the {} data", layer.format),
-            None => "of the content".to_owned(),
-        };
-        location.push(format!("byte {offset} {stream}"));
-    }
-    location.join(", ")
-}
-
-/// Writes a finding with its explanation. `location` may be empty.
-pub(crate) fn write_finding_at(out: &mut dyn TextWriter, finding: &Finding, location: &str) -> io::Result<()> {
-    write_message(out, finding)?;
-    explain_finding(out, finding, location)
-}
-
-/// Writes a finding without its explanation.
-pub fn write_message(out: &mut dyn TextWriter, finding: &Finding) -> io::Result<()> {
-    let style = match finding.severity {
-        Severity::Error => RED,
-        Severity::Warning => YELLOW,
-        Severity::Info => CYAN,
-    };
-    let (severity, id) = (finding.severity.as_str(), finding.code.id);
-    out.headline(&format!("{style}{severity}[{id}]{style:#} "), &escaped_message(&finding.message))
-}
-
-/// Writes where a finding is, why it matters and what to do.
-pub fn explain_finding(out: &mut dyn TextWriter, finding: &Finding, location: &str) -> io::Result<()> {
-    write_location(out, location)?;
-    write_explanation(out, finding)
-}
-
-pub(crate) fn write_location(out: &mut dyn TextWriter, location: &str) -> io::Result<()> {
-    if location.is_empty() { Ok(()) } else { out.prose(&label("at"), location) }
-}
-
-pub(crate) fn write_explanation(out: &mut dyn TextWriter, finding: &Finding) -> io::Result<()> {
-    if let Some(rule) = &finding.rule {
-        writeln!(out, "{}{}", label("rule"), escaped_message(rule))?;
-    }
-    out.prose(&label("why"), &escaped_message(finding.why()))?;
-    if finding.fix() != NO_FIX {
-        out.prose(&label("fix"), &escaped_message(finding.fix()))?;
-    }
-    Ok(())
-}
-
-pub(crate) fn label(name: &str) -> String {
-    format!("    {DIMMED}{name:>4}{DIMMED:#} ")
-}
-
 /// Lists the data that this kind of backup never contains, and that must be restored from elsewhere. With `verbose`, it
 /// lists the coverage of all data.
 fn write_coverage(out: &mut dyn TextWriter, outcome: &Verification, verbose: bool) -> io::Result<()> {
@@ -541,7 +490,7 @@ fn write_coverage(out: &mut dyn TextWriter, outcome: &Verification, verbose: boo
     if lines.is_empty() {
         return Ok(());
     }
-    writeln!(out, "  {}", if verbose { "coverage" } else { "not in this kind of backup:" })?;
+    let mut items = Vec::new();
     for line in lines {
         let mut text = escaped(line.data.as_bytes()).to_string();
         if verbose {
@@ -553,39 +502,11 @@ fn write_coverage(out: &mut dyn TextWriter, outcome: &Verification, verbose: boo
         if verbose && let Some(note) = &line.note {
             let _ = write!(text, "; {}", escaped(note.as_bytes()));
         }
-        writeln!(out, "    - {text}")?;
+        items.push(text);
     }
-    Ok(())
-}
-
-/// Writes the description of `code`.
-///
-/// # Errors
-/// The output could not be written.
-pub fn write_code(out: &mut dyn TextWriter, code: &Code) -> io::Result<()> {
-    let effect = match (Area::of(code), code.on_error) {
-        (Area::Audit, OnError::Fail) => "the cluster is not ready (exit code 1)",
-        (Area::Audit, OnError::Inconclusive) => "the audit is undecided (exit code 3)",
-        (Area::Rehearse, OnError::Fail) => "the rehearsal fails (exit code 1)",
-        (_, OnError::Fail) => "the archive fails (exit code 1)",
-        (_, OnError::Inconclusive) => "the verdict is inconclusive (exit code 3)",
-    };
-    let fixed = if code.is_fixed() { "; the severity cannot be lowered" } else { "" };
-    writeln!(out, "{}: {}\n", code.id, code.title)?;
-    let severity = code.severity.as_str();
-    if code.severity == Severity::Error {
-        out.prose("severity  ", &format!("error: {effect}{fixed}"))?;
+    if verbose {
+        writeln!(out, "  coverage\n    - {}", items.join("\n    - "))
     } else {
-        out.prose("severity  ", &format!("{severity}; if set to error, {effect}"))?;
+        writeln!(out, "  not in this kind of backup: {}", items.join("; "))
     }
-    out.prose("kind      ", code.kind().as_str())?;
-    out.prose("why       ", code.why)?;
-    out.prose("fix       ", code.fix)?;
-    if code.severity == Severity::Warning || (code.severity == Severity::Error && !code.is_fixed()) {
-        let id = code.id;
-        let advice =
-            format!("Add `--severity {id}=info`, or `\"{id}\" = \"info\"` under `[severity]` in the configuration.");
-        out.prose("silence   ", &advice)?;
-    }
-    Ok(())
 }

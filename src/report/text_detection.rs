@@ -27,8 +27,9 @@ fn is_single_report(mut lines: impl Iterator<Item = io::Result<String>>) -> io::
         // A single line only counts if it is the report on an archive that could not be read.
         return Ok(first.contains(": failed to "));
     };
-    // The first line is followed by the indented table of facts, or by an empty line.
-    let is_second_line_valid = second.is_empty() || second.starts_with("  ");
+    // The first line is followed by a finding, by the indented table of facts, or by an empty line.
+    let is_second_line_valid =
+        second.is_empty() || ["  ", "error[", "warning["].iter().any(|start| second.starts_with(start));
 
     let verdict_prefix = format!("{subject}: ");
     let mut repeated_verdicts = 0_usize;

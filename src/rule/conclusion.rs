@@ -181,8 +181,8 @@ impl RuleEvaluator {
         for (set, roots) in following {
             let mut root = parent.unwrap_or_default();
             // A user's patterns may include the parent.
-            let [at_top, in_parent] =
-                [b"", root].map(|path| roots.state_at(path).map_or(0, |state| state.matched_rules(set)));
+            let at_top = roots.state_at(b"").map_or(0, |state| state.matched_rules(set));
+            let in_parent = roots.state_at(root).map_or(0, |state| state.matched_rules(set));
             if set.is_from_user() && at_top > in_parent {
                 root = b"";
             }

@@ -100,3 +100,13 @@ fn is_reported_for_claimed_member(fault: &ContentFault, claims: &[Claim]) -> boo
     let is_damage = fault.code.on_error == OnError::Fail;
     is_damage || was_not_checked
 }
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn omitted_members_are_counted() {
+        assert!(content_findings(Vec::new(), 37, &[], &[], Depth(0))[0].message.contains("37"));
+    }
+}

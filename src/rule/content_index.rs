@@ -2,10 +2,14 @@
 
 use std::collections::HashMap;
 use std::hash::BuildHasher as _;
+use std::sync::Arc;
 
 use veritar_core::code::Severity;
 use veritar_core::{Entry, EntryKind, base_name, normalized, parent_path};
 use veritar_probe::{ProbeSettings, ProbeSpec};
+
+use crate::deeper_matches::DeeperMatches;
+use crate::set::RuleSet;
 
 /// The number of paths that are remembered before any rule has asked for them, which takes about 35 MB. Paths that a
 /// rule has asked for may take as much again.
@@ -51,11 +55,23 @@ pub(crate) struct ContentIndex {
     link_bytes: usize,
     /// Whether a limit has kept something out, so that a path may have content after all.
     pub(crate) is_incomplete: bool,
+    pub(crate) deeper_matches: DeeperMatches,
 }
 
 impl ContentIndex {
+    /// Returns `None` unless one of `sets` has an `[[entry]]` that the user wrote.
+    pub(crate) fn for_own_rules(sets: &[Arc<RuleSet>]) -> Option<Self> {
+        let entries = sets.iter().filter(|set| set.is_from_user()).flat_map(|set| set.entries());
+        let mut index: Option<Self> = None;
+        for pattern in entries.filter(|(_, rule, _)| rule.is_own).flat_map(|(.., entry)| &entry.paths) {
+            index.get_or_insert_default().deeper_matches.watch(pattern);
+        }
+        index
+    }
+
     /// Adds a member with its normalised `path`.
     pub(crate) fn add(&mut self, entry: &Entry<'_>, path: &[u8]) {
+        self.deeper_matches.add(path);
         let has_content = match entry.kind {
             EntryKind::Symlink => return self.add_symlink(path, entry.link),
             EntryKind::Directory => false,

@@ -99,6 +99,8 @@ impl RuleKind {
 #[derive(Debug, Clone)]
 pub(crate) struct EntryRule {
     pub(crate) paths: Vec<Pattern>,
+    /// What the patterns stand for, as the subject of "is missing".
+    pub(crate) title: Option<String>,
     pub(crate) count: Bounds,
     /// The allowed kinds. An empty list allows every kind.
     pub(crate) kinds: Vec<EntryKind>,

@@ -72,6 +72,7 @@ mod condition;
 mod content_findings;
 mod content_index;
 mod draft;
+mod deeper_matches;
 mod directory;
 mod dropped_matches;
 mod evaluation;

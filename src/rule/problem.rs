@@ -96,6 +96,7 @@ impl RuleProblem {
 pub struct Problems {
     collected: RefCell<Vec<Problem>>,
     has_syntax_error: Cell<bool>,
+    absent_top_level_keys: RefCell<Vec<&'static str>>,
 }
 
 #[derive(Debug)]
@@ -138,6 +139,11 @@ impl Problems {
         self.add(span.clone(), message.into(), Some(help.into()), ProblemKind::Invalid);
     }
 
+    /// Notes a key that the user may have written below a table by mistake.
+    pub(crate) fn add_absent_top_level_key(&self, key: &'static str) {
+        self.absent_top_level_keys.borrow_mut().push(key);
+    }
+
     /// Whether no problem has been reported.
     pub fn is_empty(&self) -> bool {
         self.collected.borrow().is_empty()
@@ -168,6 +174,15 @@ impl Problems {
                 ProblemKind::Missing => false,
                 ProblemKind::Invalid => !broken_lines.contains(&line_around(text, problem.span.start)),
             });
+        }
+
+        let absent_keys = self.absent_top_level_keys.into_inner();
+        for problem in problems.iter_mut().filter(|problem| problem.kind == ProblemKind::Invalid) {
+            let key = text.get(problem.span.clone()).unwrap_or_default();
+            let line = text.get(line_around(text, problem.span.start)).unwrap_or_default();
+            if absent_keys.contains(&key) && line.trim_start().starts_with(key) {
+                problem.help = Some(format!("`{key}` is a top-level key; move this line above the first table"));
+            }
         }
 
         problems.sort_by_key(|problem| problem.span.start);

@@ -23,7 +23,7 @@ pub(crate) struct Sequences {
     /// The position of each sequence in `sequences`.
     by_name: BTreeMap<Vec<u8>, usize>,
     sequences: Vec<Sequence>,
-    /// The position of the sequence that was used last. The next number usually belongs to it, too.
+    /// The position of the sequence that got the last number, and will probably get the next one.
     last: usize,
     free_bits: u64,
     /// Whether a number was left out because no bits were free.

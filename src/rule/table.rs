@@ -182,7 +182,10 @@ impl<'t> TableReader<'t> {
                     Spanned { value: name.to_owned(), span: key.span() },
                     Spanned { value: text.to_owned(), span: value.span() },
                 )),
-                None => self.mismatch(name, "a string", value),
+                None => {
+                    let message = format!("`{name}` must be a string, not {}", describe(value.get_ref()));
+                    self.problems.invalid(&key.span(), message);
+                }
             }
         }
         out
@@ -231,7 +234,7 @@ impl<'t> TableReader<'t> {
 
     /// Reads an optional table.
     pub fn table(&mut self, key: &'static str) -> Option<TableReader<'t>> {
-        let value = self.take(key)?;
+        let value = self.take_table(key)?;
         self.report_if_none(self.nested(value, key), key, "a table", value)
     }
 
@@ -243,7 +246,7 @@ impl<'t> TableReader<'t> {
 
     /// Reads the array of tables `[[key]]`. Messages refer to each table as `name`.
     pub fn tables(&mut self, key: &'static str, name: &'static str) -> Vec<TableReader<'t>> {
-        let Some(value) = self.take(key) else { return Vec::new() };
+        let Some(value) = self.take_table(key) else { return Vec::new() };
         let DeValue::Array(items) = value.get_ref() else {
             self.mismatch(key, "a list of tables", value);
             return Vec::new();
@@ -290,8 +293,16 @@ impl<'t> TableReader<'t> {
         Some(Spanned { value: read, span: value.span() })
     }
 
-    /// Marks `key` as known, and returns its value.
+    /// Marks `key` as known, and returns its value, which is not expected to be a table.
     fn take(&mut self, key: &'static str) -> Option<&'t Value<'t>> {
+        let is_top_level = self.span.is_empty();
+        if is_top_level && !self.has(key) {
+            self.problems.add_absent_top_level_key(key);
+        }
+        self.take_table(key)
+    }
+
+    fn take_table(&mut self, key: &'static str) -> Option<&'t Value<'t>> {
         self.known.push(key);
         self.entries.get(key)
     }

@@ -22,9 +22,7 @@ use crate::error::Error;
 use crate::member_list::ListTarget;
 use crate::options::ReadOptions;
 use crate::records::FolderChecksums;
-use crate::search::Exclusions;
 use crate::split::SplitArchive;
-use crate::survey::SurveyRequest;
 
 /// An archive to read, together with its name in reports.
 pub struct Archive {
@@ -43,15 +41,8 @@ pub struct Archive {
     pub(crate) records: Vec<Record>,
     is_directory: bool,
     is_encrypted_later: bool,
-    /// The files to leave out, if the archive is a directory.
-    pub(crate) exclusions: Arc<Exclusions>,
     pub(crate) manifest: Option<BackupManifest>,
     pub(crate) has_write_ahead_log: bool,
-    /// When the backup that is writing this archive started, in seconds since 1970.
-    pub(crate) backup_time: Option<i64>,
-    /// The paths in the archive that the user has named for the backup.
-    pub(crate) named_paths: Vec<Vec<u8>>,
-    pub(crate) survey: SurveyRequest,
     pub(crate) list_target: Option<Arc<dyn ListTarget>>,
 }
 
@@ -112,12 +103,8 @@ impl Archive {
             records: Vec::new(),
             is_directory: false,
             is_encrypted_later: false,
-            exclusions: Arc::default(),
             manifest: None,
             has_write_ahead_log: false,
-            backup_time: None,
-            named_paths: Vec::new(),
-            survey: SurveyRequest::default(),
             list_target: None,
         }
     }
@@ -203,13 +190,6 @@ impl Archive {
         Self::new(name.to_owned(), None, Input::Source(source))
     }
 
-    /// Asks the verification to collect more.
-    #[doc(hidden)]
-    #[must_use]
-    pub fn surveyed(self, survey: SurveyRequest) -> Self {
-        Self { survey, ..self }
-    }
-
     /// Stores the list of the members in `target`, if the archive turns out to be intact.
     #[doc(hidden)]
     #[must_use]
@@ -280,13 +260,6 @@ impl Archive {
         Self { lists: Arc::clone(lists), ..self }
     }
 
-    /// Leaves out the excluded files, if the archive is a directory.
-    #[doc(hidden)]
-    #[must_use]
-    pub fn excluding(self, exclusions: &Arc<Exclusions>) -> Self {
-        Self { exclusions: Arc::clone(exclusions), ..self }
-    }
-
     /// Adds recorded digests and signatures. The archive file is compared with them while it is read.
     #[must_use]
     pub fn compared_with(mut self, records: impl IntoIterator<Item = Record>) -> Self {
@@ -335,19 +308,6 @@ impl Archive {
     pub fn encrypted_later(mut self, is_encrypted_later: bool) -> Self {
         self.is_encrypted_later = is_encrypted_later;
         self
-    }
-
-    /// Sets the start time of the backup that is writing this archive, in seconds since 1970. The archive has no
-    /// receipt yet, so rules compute its age from this time.
-    #[doc(hidden)]
-    pub fn with_backup_time(self, time: i64) -> Self {
-        Self { backup_time: Some(time), ..self }
-    }
-
-    /// Sets the paths in the archive that the user has named for the backup. The census gets an item for each.
-    #[doc(hidden)]
-    pub fn with_named_paths(self, named_paths: Vec<Vec<u8>>) -> Self {
-        Self { named_paths, ..self }
     }
 
     /// Whether the archive is exempt from any requirement to be encrypted. That applies to a directory, and to bytes

@@ -48,6 +48,8 @@ pub(crate) struct ReadArchive {
     pub(crate) manifest: Option<String>,
     /// Whether the file has an SQLite write-ahead log next to it, and the changes in that log could not be applied.
     pub(crate) has_write_ahead_log: bool,
+    /// See [`crate::Request`].
+    pub(crate) skips_layers_by_default: bool,
     pub(crate) second_pass: Option<SecondPass>,
     /// The findings about sidecar files.
     pub(crate) sidecar_findings: Vec<Finding>,
@@ -164,7 +166,7 @@ impl ReadArchive {
         }
 
         // List the settings that made the checks weaker.
-        let mut relaxed = relaxed_checks.finish(&evaluation.rule_sets);
+        let mut relaxed = relaxed_checks.finish(&evaluation.rule_sets, self.skips_layers_by_default);
         if evaluation.has_only_vendor_check {
             relaxed.insert(0, "names and counts only, so keys and data may be unusable".to_owned());
         }

@@ -17,6 +17,7 @@ use crate::nested::{OuterArchive, OuterArchives, OuterCheck, share_protection};
 use crate::options::VerifyOptions;
 use crate::outcome::Outcome;
 use crate::recovery::{FirstPass, find_change};
+use crate::request::Request;
 use crate::result::Verification;
 use crate::verification::{MemberDigests, read_with_sidecars};
 use crate::verifier::Verified;
@@ -44,7 +45,7 @@ pub fn verify(
     options: &VerifyOptions,
     secrets: &mut dyn SecretProvider,
 ) -> Result<Outcome, Error> {
-    verify_with_facts(archive, options, secrets).map(Verification::into_outcome)
+    verify_with_facts(archive, Request::default(), options, secrets).map(Verification::into_outcome)
 }
 
 /// Like [`verify()`], but also returns what reports and comparisons with other backups need.
@@ -53,12 +54,13 @@ pub fn verify(
 /// Fails if the archive cannot be read at all.
 pub fn verify_with_facts(
     archive: impl Into<Archive>,
+    request: Request,
     options: &VerifyOptions,
     secrets: &mut dyn SecretProvider,
 ) -> Result<Verification, Error> {
     let archive = archive.into();
     debug!("{}: verifying", archive.name());
-    let read = read_with_sidecars(archive, options, secrets, MemberDigests::Discard)?;
+    let read = read_with_sidecars(archive, request, options, secrets, MemberDigests::Discard)?;
     Ok(conclude_with_advice(read, options))
 }
 
@@ -72,7 +74,7 @@ pub fn verify_with_digests(
     options: &VerifyOptions,
     secrets: &mut dyn SecretProvider,
 ) -> Result<(Outcome, Vec<MemberDigest>), Error> {
-    let mut read = read_with_sidecars(archive.into(), options, secrets, MemberDigests::Keep)?;
+    let mut read = read_with_sidecars(archive.into(), Request::default(), options, secrets, MemberDigests::Keep)?;
     let members = read.verified.as_mut().map(|verified| std::mem::take(&mut verified.members));
     Ok((conclude_with_advice(read, options).into_outcome(), members.unwrap_or_default()))
 }
@@ -86,13 +88,13 @@ pub fn verify_with_digests(
 /// Fails if one of the archives cannot be read at all.
 pub fn verify_inside(
     archive: Archive,
+    request: Request,
     inside: &[Vec<u8>],
     options: &VerifyOptions,
     secrets: &mut dyn SecretProvider,
 ) -> Result<Vec<Verification>, Error> {
-    let survey = archive.survey.clone();
     read_inside(archive, inside, options, secrets, |innermost, secrets| {
-        read_with_sidecars(innermost.surveyed(survey), options, secrets, MemberDigests::Discard)
+        read_with_sidecars(innermost, request, options, secrets, MemberDigests::Discard)
     })
 }
 

@@ -88,6 +88,7 @@ mod registry;
 mod policy;
 mod relaxed;
 mod repair;
+mod request;
 mod result;
 mod salvaging;
 mod search;
@@ -151,6 +152,7 @@ pub use repair::{
     RepairChange, RepairError, RepairRequest, Repaired, SalvageAssessment, UndoEvidence, assess_members,
     errors_in_file, repair, write_salvaged_tar,
 };
+pub use request::Request;
 pub use result::{Contents, Verification};
 pub use search::{Exclusions, FileKinds, FoundArchives, HOLD_SUFFIX, has_archive_suffix};
 pub use settle::{ReadOutcome, Settled, Unsettled};

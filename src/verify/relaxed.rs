@@ -57,7 +57,7 @@ impl<'a> RelaxedChecks<'a> {
     }
 
     /// Describes each relaxed setting in a lower-case phrase. `all_applied` has the rule sets that applied.
-    pub(crate) fn finish(self, all_applied: &[AppliedRuleSet]) -> Vec<String> {
+    pub(crate) fn finish(self, all_applied: &[AppliedRuleSet], skips_layers_by_default: bool) -> Vec<String> {
         let mut relaxed: Vec<String> = self.lowered().collect();
         let options = self.options;
         for set in options.candidate_rules() {
@@ -88,7 +88,8 @@ impl<'a> RelaxedChecks<'a> {
 
         let skipped = options.judged_content.excluded().iter();
         relaxed.extend(skipped.map(|pattern| format!("content of {} not checked", escaped(pattern.as_bytes()))));
-        let limits = options.read.limits.changed();
+        let own_default = skips_layers_by_default.then_some(("layer-bytes", 0));
+        let limits = options.read.limits.changed().filter(|(name, value, _)| Some((*name, *value)) != own_default);
         relaxed.extend(limits.map(|(name, value, default)| format!("limit {name} set to {value} (default {default})")));
         if options.read.trust.allow_unauthenticated {
             relaxed.push("encrypted content without integrity protection accepted".to_owned());

@@ -25,6 +25,7 @@ use crate::options::{ReadOptions, VerifyOptions};
 use crate::outcome::{Outcome, Verdict};
 use crate::reader::{ArchiveReader, GzipDecoding};
 use crate::relaxed::RelaxedChecks;
+use crate::request::Request;
 use crate::result::Verification;
 use crate::second_pass::{SecondPass, StoredBytes};
 use crate::sidecars::add_members;
@@ -38,7 +39,7 @@ pub(crate) fn verify_without_advice(
     options: &VerifyOptions,
     secrets: &mut dyn SecretProvider,
 ) -> Result<Verification, Error> {
-    Ok(read_with_sidecars(archive, options, secrets, MemberDigests::Discard)?.conclude(options))
+    Ok(read_with_sidecars(archive, Request::default(), options, secrets, MemberDigests::Discard)?.conclude(options))
 }
 
 /// Says whether a verification keeps a list of all members and their digests.
@@ -51,16 +52,17 @@ pub(crate) enum MemberDigests {
 /// Reads an archive and its sidecar files, or a directory that is one backup.
 pub(crate) fn read_with_sidecars(
     archive: Archive,
+    request: Request,
     options: &VerifyOptions,
     secrets: &mut dyn SecretProvider,
     member_digests: MemberDigests,
 ) -> Result<ReadArchive, Error> {
     let Some(path) = archive.location.clone() else {
-        return read_without_sidecars(archive, options, secrets, member_digests);
+        return read_without_sidecars(archive, request, options, secrets, member_digests);
     };
     let input_error = |error| Error::Input { archive: path.name(), error };
     if let Some(directory) = PackedDirectory::at(&path, &options.rules).map_err(input_error)? {
-        return read_directory(&directory, &archive, options, secrets, member_digests);
+        return read_directory(&directory, &archive, &request, options, secrets, member_digests);
     }
     if path.is_directory() {
         let message = "it is a directory that no rule set recognises as a backup; specify a backup file inside it";
@@ -70,7 +72,7 @@ pub(crate) fn read_with_sidecars(
     let archive = archive.with_sidecars(&options.read)?;
     let (records, directories) = (archive.records.clone(), Arc::clone(&archive.lists));
     let (split, compared_parts) = (archive.split.clone(), archive.compare_volumes(&options.read)?);
-    let mut archive = read_without_sidecars(archive, options, secrets, member_digests)?;
+    let mut archive = read_without_sidecars(archive, request, options, secrets, member_digests)?;
     archive.read_outcome.add_comparisons(compared_parts);
     if let Some(evaluator) = archive.verified.as_mut().and_then(|verified| verified.evaluator.as_mut()) {
         let mut content = ContentCheck::new(options, options.read.limits.clone(), secrets);
@@ -89,6 +91,7 @@ pub(crate) fn read_with_sidecars(
 fn read_directory(
     directory: &PackedDirectory,
     archive: &Archive,
+    request: &Request,
     options: &VerifyOptions,
     secrets: &mut dyn SecretProvider,
     member_digests: MemberDigests,
@@ -96,16 +99,16 @@ fn read_directory(
     let mut read_without = |omitted: OmittedFiles, mut survey: SurveyRequest| {
         survey.known_volumes =
             omitted.known_volumes.iter().map(|(name, bytes)| (directory.member_path(name), *bytes)).collect();
-        directory.read(&archive.lists, &archive.exclusions, &omitted.names, |packed, needs_digests| {
+        directory.read(&archive.lists, &request.exclusions, &omitted.names, |packed, needs_digests| {
             let member_digests = if needs_digests { MemberDigests::Keep } else { member_digests };
             let mut options = options.clone();
             options.read.hashes.sha256 |= needs_digests && !options.read.hashes.any();
-            read_without_sidecars(packed.surveyed(survey), &options, secrets, member_digests)
+            read_without_sidecars(packed, survey.into(), &options, secrets, member_digests)
         })
     };
-    let chains = archive.survey.verified_sets.as_ref().and_then(|known| directory.chains(known, &archive.exclusions));
+    let chains = request.survey.verified_sets.as_ref().and_then(|known| directory.chains(known, &request.exclusions));
     let mut read =
-        read_without(chains.as_ref().map(Chains::omitted_for_newest).unwrap_or_default(), archive.survey.clone())?;
+        read_without(chains.as_ref().map(Chains::omitted_for_newest).unwrap_or_default(), request.survey.clone())?;
     if let Some(chains) = chains {
         read.other_chains =
             chains.check_older(|omitted| Ok(read_without(omitted, SurveyRequest::default())?.conclude(options)));
@@ -123,6 +126,7 @@ fn read_directory(
 /// Reads an archive without looking for sidecar files.
 fn read_without_sidecars(
     mut archive: Archive,
+    request: Request,
     options: &VerifyOptions,
     secrets: &mut dyn SecretProvider,
     member_digests: MemberDigests,
@@ -131,9 +135,7 @@ fn read_without_sidecars(
     let modified = archive.modified();
     let manifest = archive.manifest.take();
     let has_write_ahead_log = archive.has_write_ahead_log;
-    let backup_time = archive.backup_time;
-    let named_paths = std::mem::take(&mut archive.named_paths);
-    let survey = std::mem::take(&mut archive.survey);
+    let Request { survey, named_paths, backup_time, skips_layers_by_default, exclusions: _ } = request;
 
     let file = if options.read.hashes.any() { None } else { archive.share_file() };
     let name = archive.name().to_owned();
@@ -164,7 +166,7 @@ fn read_without_sidecars(
         }
     }
     let manifest = manifest.and_then(BackupManifest::into_name);
-    Ok(ReadArchive { file_name, modified, manifest, has_write_ahead_log, second_pass, ..read })
+    Ok(ReadArchive { file_name, modified, manifest, has_write_ahead_log, second_pass, skips_layers_by_default, ..read })
 }
 
 /// Reads the members of an archive whose layers are open. `secrets` are for encrypted members.
@@ -303,7 +305,8 @@ mod tests {
         options.read.hashes = HashAlgorithms::NONE;
 
         let secrets = &mut KnownSecrets::default();
-        let read = read_without_sidecars(Archive::at(&path), &options, secrets, MemberDigests::Discard)?;
+        let read =
+            read_without_sidecars(Archive::at(&path), Request::default(), &options, secrets, MemberDigests::Discard)?;
         let mut second_pass = read.second_pass.unwrap();
         change(&path, &mut second_pass);
         second_pass.run_if_needed(read.verified.unwrap().evaluator.unwrap().files(), &options.read)

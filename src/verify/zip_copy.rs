@@ -49,3 +49,17 @@ impl Sink for FindingSink {
         }
     }
 }
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn an_error_of_the_output_is_returned() {
+        let mut source = veritar_io::MemorySource::new(bytes::Bytes::from_static(b"PK\x03\x04"));
+        let options =
+            WalkOptions { limits: &veritar_core::Limits::default(), depth: veritar_core::Depth(0), salvage: false };
+        let mut full: &mut [u8] = &mut [];
+        assert!(copy_checked_zip(&mut source, options, ZipPasswords::default(), &mut full).unwrap().is_err());
+    }
+}

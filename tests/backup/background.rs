@@ -56,7 +56,8 @@ fn the_complete_backup_stays_if_a_background_writer_crashes_or_hangs() {
         shell.ok("seq -f %g,a 1000 | cmp - $(cat complete)");
 
         // Even a smaller export replaces both if the command has vouched for it.
-        shell.ok(&format!("{BACKUP} --suffix csv -- seq -f %g,a 990; test $(ls b/*.csv | wc -l) = 1"));
+        shell.ok(&format!("{BACKUP} --suffix csv -- seq -f %g,a 990"));
+        assert_eq!(shell.ok("ls b/*.csv").lines().count(), 1, "a checked export replaces the earlier ones");
     }
 }
 
@@ -65,7 +66,7 @@ fn among_unchecked_exports_only_a_smaller_one_keeps_its_predecessor() {
     let shell = Shell::new("mkdir b");
     for (rows, archives) in [(1000, 1), (990, 2), (1010, 1)] {
         shell.ok(&format!("{BACKUP} --suffix csv -- sh -c '(seq -f %g,a {rows}; sleep 3; exit 0) &'"));
-        shell.ok(&format!("test $(ls b/*.csv | wc -l) = {archives}"));
+        assert_eq!(shell.ok("ls b/*.csv").lines().count(), archives);
     }
 }
 

@@ -258,6 +258,7 @@ fn a_failed_start_is_tried_again() {
     let output = machine.backup(&["--archive-name", "a"]);
     assert_eq!(output.status.code(), Some(0), "{}", text(&output));
     assert_eq!(machine.log(), ["stop", "start", "start", "start"]);
+    assert!(text(&output).contains("seconds to come back"), "{}", text(&output));
 }
 
 #[test]

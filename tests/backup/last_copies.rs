@@ -77,6 +77,8 @@ fn a_dump_replaces_only_one_of_its_own_database() {
     if program("sqlite3") {
         let site = Site::new("rows shop.db orders precious; rows wiki.db pages x; dump shop.db");
         assert!(site.run("dump wiki.db").contains("another database"));
+        let status = site.run("veritar status b");
+        assert!(status.contains("the newer archives are dumps of another database"), "{status}");
         let later = site.run("for n in 1 2; do dump shop.db; dump wiki.db; done");
         assert!(site.has_precious_data() && site.archives() == 2 && !later.contains("loss/"), "{later}");
     }

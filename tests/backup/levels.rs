@@ -94,6 +94,7 @@ fn an_increment_with_nearly_all_old_files_keeps_its_full_backup() {
 
         run(&site, &format!("rm stamp my*/c/old; {back_up}"));
         assert_eq!(run(&site, "cat $(archives) | tar -ti").contains("c/old"), keeps_old_chain, "{directory}");
+        assert_eq!(site.ok("cat b/*.json").contains("could not be compared with the source"), keeps_old_chain);
     }
 }
 
@@ -376,4 +377,19 @@ fn increments_are_published_despite_strict_options() {
     run(&site, "for n in 1 2; do night --fail-on warning -- tar -g state -c app; done");
     let night = "night --rules own.toml -- tar -g state -c app";
     run(&site, &format!("{night}; rm app/env; refused {night}"));
+}
+
+#[test]
+fn a_held_increment_keeps_its_chain_even_without_a_receipt() {
+    for mishap in ["truncate -s 100", "rm"] {
+        let shell = Shell::new(&format!(
+            "mkdir b site out; back_up() {{ veritar backup command --name site --to b --unencrypted -- tar -g state -c site; }}
+            seq 99 > site/old; sleep 0.02; back_up; seq 98 > site/new; back_up
+            ls b | grep -v json > chain; cp -r site expected; rm state; back_up
+            held=$(tail -1 chain); veritar series b --hold $held=audit; {mishap} b/$held.manifest.json"
+        ));
+        let (_, listing, _) = shell.run("veritar prune b --keep-last 1 2>&1");
+        assert!(listing.contains("is on hold, but has no valid receipt"), "{listing}");
+        shell.ok("for archive in $(cat chain); do tar -C out -xf b/$archive; done; diff -r expected out/site");
+    }
 }

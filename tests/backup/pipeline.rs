@@ -415,6 +415,7 @@ fn archives_for_other_recipients_are_compared_before_encryption() {
     };
     let first = encrypted("a", 512 * 2000);
     assert!(first.is_success(), "{}", error_text(&first));
+    assert!(first.receipt.warnings.concat().contains("verified before its encryption"));
     let written = fs::metadata(folder.join("a.tar.gz.gpg")).unwrap().len();
     // The compressed archive is much smaller than the size that is compared.
     assert!(written < 512 * 50, "{written}");

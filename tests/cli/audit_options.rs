@@ -68,7 +68,7 @@ fn a_terminal_gets_explanations_of_warnings_only_if_they_are_needed() {
     let directory = ready_cluster();
 
     let brief = audit_on_terminal(directory.path(), "");
-    assert!(brief.contains("--no-steps") && brief.contains("--verbose") && !has_explanation(&brief), "{brief}");
+    assert!(brief.contains("--verbose") && !has_explanation(&brief), "{brief}");
     for options in ["--verbose", "--fail-on warning"] {
         assert!(has_explanation(&audit_on_terminal(directory.path(), options)), "{options}");
     }

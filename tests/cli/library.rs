@@ -96,3 +96,37 @@ fn a_missing_directory_keeps_an_audit_from_being_ready() {
     assert_eq!(audit.verdict(), Readiness::Undecided);
     assert!(audit.unread()[0].contains("unmounted"), "{audit:?}");
 }
+
+#[test]
+fn a_secret_that_cannot_be_read_is_an_error_and_no_verdict() {
+    struct Unavailable;
+    impl veritar::SecretProvider for Unavailable {
+        fn passphrases(&mut self) -> std::io::Result<Vec<veritar::Secret>> {
+            Err(std::io::ErrorKind::TimedOut.into())
+        }
+        fn secret_keys(&mut self) -> std::io::Result<Vec<veritar::Secret>> {
+            Ok(Vec::new())
+        }
+    }
+    let shell =
+        Shell::new(&format!("tar -cf outer.tar -C '{}' kept/ucp-mke-3.4.5.tar.gpg", support::corpus().display()));
+    let path = shell.ok("printf %s $PWD/outer.tar");
+    assert!(matches!(veritar::verify(&path, &options(), &mut Unavailable), Err(veritar::Error::Secret(_))));
+    let audit = veritar::audit([&path], &AuditOptions::new(options()), &mut Unavailable);
+    assert!(matches!(audit, Err(veritar::Error::Secret(_))));
+}
+
+#[test]
+fn an_archive_that_cannot_be_read_is_listed_as_unread() {
+    let audit =
+        veritar::audit(["/proc/self/mem"], &AuditOptions::new(options()), &mut KnownSecrets::default()).unwrap();
+    assert_eq!(audit.verdict(), Readiness::Undecided);
+    assert!(audit.unread().concat().contains("os error"), "{audit:?}");
+}
+
+#[test]
+fn a_directory_that_is_no_backup_gets_a_next_step() {
+    let directory = support::scratch();
+    let error = veritar::verify(directory.path(), &options(), &mut KnownSecrets::default()).unwrap_err();
+    assert!(error.to_string().contains("specify a backup file inside it"), "{error}");
+}

@@ -97,6 +97,9 @@ fn decrypted_keys_are_not_quoted() {
     shell.ok("tar -cf outer.tar b");
     let (_, out, errors) = shell.run(&format!("{VERIFY} b/* outer.tar --format json"));
     assert!(out.contains("may be a key") && !(out + &errors).contains("hunter2"));
+
+    // A key can look like any text, and is no failed backup.
+    shell.fails(&format!("echo 'Error: denied' | {ENC} -aes256 > b.tar.dek; {VERIFY} b.tar.dek"), 3, &[]);
 }
 
 #[test]

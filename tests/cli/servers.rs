@@ -98,3 +98,16 @@ fn a_failure_reaches_a_monitor_for_get_behind_a_proxy() {
     assert!(output.contains("false") && !output.contains("ping to"), "{output}");
     assert_eq!(requests.iter().nth(3).unwrap(), format!("GET http://{unreachable}/a/fail HTTP/1.1"));
 }
+
+#[test]
+fn no_result_is_reused_if_the_server_does_not_say_when_a_file_changes() {
+    let shell = Shell::new("");
+    let dump = shell.ok(&format!("gzip -dc {}/good/shop.sql.gz", support::corpus().display()));
+    let content = Arc::new(std::sync::Mutex::new(dump.clone()));
+    let served = Arc::clone(&content);
+    let server = support::http::StandIn::start(move |_| (200, served.lock().unwrap().clone()));
+    let audit = format!("veritar audit {}/shop.sql --results results", server.url);
+    shell.ok(&audit);
+    *content.lock().unwrap() = dump.replace("bread", "br\0ad");
+    shell.fails(&audit, 1, &[]);
+}

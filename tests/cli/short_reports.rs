@@ -11,6 +11,11 @@ fn screen(shell: &Shell, command: &str) -> Vec<String> {
     screen.lines().map(|line| line.trim_end().to_owned()).collect()
 }
 
+/// Undoes the wrapping of lines.
+fn words(text: &str) -> String {
+    text.split_whitespace().collect::<Vec<_>>().join(" ")
+}
+
 /// A directory with `shop.tar.gz`, which no rules match, and a truncated copy.
 fn shop() -> Shell {
     Shell::new("mkdir shop; seq 30000 > shop/orders; tar -czf shop.tar.gz shop; head -c 20000 shop.tar.gz > cut.tar.gz")
@@ -38,7 +43,6 @@ fn short_reports_agree_with_the_json_report() {
         let report: Value = serde_json::from_str(&shell.run("cat report.json").1).unwrap();
         let verdict = report["verdict"].as_str().unwrap().to_uppercase();
         assert!(text.starts_with(&verdict), "{text}");
-        assert_eq!(lines.iter().filter(|line| line.starts_with(&verdict)).count(), 1, "{text}");
 
         let findings = report["archives"][0]["findings"].as_array().unwrap();
         let with_severity =
@@ -52,7 +56,11 @@ fn short_reports_agree_with_the_json_report() {
             let shown: Vec<&str> =
                 text.lines().filter_map(|line| line.strip_prefix("error[")?.split(']').next()).collect();
             assert!(!shown.is_empty() && shown.iter().all(|code| codes.contains(code)), "{codes:?}\n{text}");
-            assert!(text.contains("\n     fix "), "{text}");
+            let last_screen = lines[lines.len().saturating_sub(23)..].join("\n");
+            assert!(last_screen.contains("     fix ") || last_screen.contains("next: "), "{text}");
+            let last_line = words(last_screen.rsplit_once("\nFAIL ").unwrap().1);
+            let cause = with_severity("error").find(|finding| finding["code"] == shown[0]).unwrap();
+            assert!(last_line.contains(&words(cause["message"].as_str().unwrap())), "{text}");
         }
     }
 }
@@ -123,4 +131,65 @@ fn a_long_path_leaves_room_for_its_warning() {
     let text = lines.join("\n");
     assert!(text.contains("8.snap.broken") && text.contains("is forbidden"), "{text}");
     assert!(lines.iter().all(|line| line.chars().count() <= 80), "{text}");
+}
+
+#[test]
+fn missing_parts_have_names_and_one_explanation() {
+    if !program("script") {
+        return;
+    }
+    let shell = Shell::new("mkdir dtr-backup-v2.7.6; echo 1 > dtr-backup-v2.7.6/a; tar -cf dtr.tar dtr-backup-*");
+    let command = "veritar verify dtr.tar --severity rule/not-encrypted=info";
+    let piped = shell.fails(&format!("{command} --report text=report"), 1, &[]);
+    for text in [&screen(&shell, command).join("\n"), &piped, &shell.fails(&format!("{command} -q"), 1, &[])] {
+        assert!(text.lines().nth(1).unwrap().starts_with("error[rule/missing]"), "{text}");
+        assert!(text.matches("[rule/missing]").count() >= 3, "{text}");
+        assert_eq!(text.matches(" why ").count(), 1, "{text}");
+        assert!(!text.contains("[!p]"), "{text}");
+    }
+    // The file is recognised as a report, so it may be replaced.
+    let verbose = shell.fails(&format!("{command} --verbose --report text=report"), 1, &[]);
+    assert!(verbose.contains("This table lists the repositories."), "{verbose}");
+}
+
+#[test]
+fn a_ready_cluster_shows_its_commands_only_on_request_or_in_a_pipe() {
+    if !program("script") {
+        return;
+    }
+    let (shell, command) = (Shell::new(""), format!("veritar audit {}/cluster/swarm-*", corpus().display()));
+    let short = screen(&shell, &command).join("\n");
+    assert!(short.contains("Unpack the Swarm backup") && !short.contains("systemctl"), "{short}");
+    assert!(screen(&shell, &format!("{command} --verbose")).concat().contains("systemctl"));
+    assert!(shell.ok(&command).contains("systemctl"));
+}
+
+#[test]
+fn wrong_turns_get_a_hint() {
+    let shell = shop();
+    let (rules, config) = ("shop.tar.gz --rules own.toml", "shop.tar.gz --config own.toml");
+    for (file, arguments, exit, hint) in [
+        ("", "< shop.tar.gz", 2, "`veritar verify -`"),
+        ("", "shop.tar.gz --secret-key backup@example.org", 2, "gpg --export-secret-keys backup@example.org"),
+        ("[[entry]]\npath = 'orders'", rules, 1, "did you mean shop/orders?"),
+        ("[[entry]]\npath = 'ord*'", rules, 1, "did you mean shop/orders?"),
+        ("[[entry]]\npath = 'hop/orders'", rules, 1, "hop/orders is missing\n"),
+        ("[[entry]]\npath = 'shop'\nproduct = 'ucp'", rules, 2, "above the first table"),
+        ("[severity]\nallow-unknown = true", config, 2, "above the first table"),
+        ("[limits]\nfail-on = 'warning'", config, 2, "above the first table"),
+        ("[series.a]\nfiles = 'a'\nthreads = 2", config, 2, "above the first table"),
+    ] {
+        shell.write("own.toml", file.as_bytes());
+        let text = shell.fails(&format!("veritar verify {arguments} 2>&1"), exit, &[]);
+        assert!(text.contains(hint), "{file} {arguments}\n{text}");
+    }
+}
+
+#[test]
+fn the_log_of_a_backup_has_the_verdict_twice_and_no_default_as_a_setting() {
+    let shell = Shell::new(&format!("mkdir s b; tar -C s -xf {}/kept/registry-2.8.2.tar", corpus().display()));
+    let log = shell.ok("veritar backup images --directory s/*/_data --to b --unencrypted");
+    assert_eq!(log.matches("PASS").count(), 2, "{log}");
+    assert!(!log.contains("relaxed"), "{log}");
+    assert!(shell.ok("veritar verify b --limit layer-bytes=0").contains("relaxed"));
 }

@@ -36,7 +36,7 @@ fn audit_wraps_prose_but_no_command() {
         return;
     }
     let shell = cluster();
-    let audit = "veritar audit backups --max-distance 9999d --parts swarm,dtr,images";
+    let audit = "veritar audit backups --max-distance 9999d --parts swarm,dtr,images --verbose";
     let (_, piped, _) = shell.run(audit);
     let (_, json, _) = shell.run(&format!("{audit} --format json"));
     let report: Value = serde_json::from_str(&json).unwrap();

@@ -3,7 +3,7 @@
 use std::path::PathBuf;
 use std::process::Output;
 
-use veritar_verify::{Archive, HashAlgorithms, Outcome, Verification, verify_with_facts};
+use veritar_verify::{Archive, HashAlgorithms, Outcome, Request, Verification, verify_with_facts};
 
 use crate::databases::postgres_versions;
 use crate::launch::tool;
@@ -85,7 +85,7 @@ impl Server {
             options.read.hashes = HashAlgorithms::NONE;
             options.read.archive_hashes = HashAlgorithms::NONE;
         }
-        verify_with_facts(Archive::at(&self.path(name)), &options, &mut secrets()).unwrap()
+        verify_with_facts(Archive::at(&self.path(name)), Request::default(), &options, &mut secrets()).unwrap()
     }
 }
 

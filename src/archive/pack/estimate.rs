@@ -57,7 +57,7 @@ pub fn estimate_size(root: &Path, options: &PackOptions<'_>) -> io::Result<u64> 
     let mut directories = vec![root.to_path_buf()];
     while let Some(directory) = directories.pop() {
         if options.stop.is_some_and(|stop| stop.load(Ordering::Relaxed)) {
-            return Err(io::Error::other("interrupted"));
+            return Err(io::Error::new(io::ErrorKind::Interrupted, "interrupted"));
         }
         let entries = match std::fs::read_dir(&directory) {
             Ok(entries) => entries,

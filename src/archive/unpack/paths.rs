@@ -174,4 +174,10 @@ mod tests {
         });
         assert_eq!(walked, Err(Errno::STALE));
     }
+
+    #[test]
+    fn a_device_is_not_opened() {
+        let devices = File::open("/dev").unwrap().into();
+        assert_eq!(read_start(&devices, c"zero", 1).unwrap_err().kind(), io::ErrorKind::InvalidInput);
+    }
 }

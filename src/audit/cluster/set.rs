@@ -13,7 +13,7 @@ use crate::alarms::is_alarming_in_cluster;
 use crate::options::AuditOptions;
 use crate::part::Part;
 use crate::readiness::Readiness;
-use crate::record::{describe_flaws, offer_flawed};
+use crate::record::{RestoreLoss, describe_flaws, offer_flawed};
 
 /// The maximum number of hosts, and of directories, that a report names for a cluster.
 const MAX_NAMED: usize = 3;
@@ -111,15 +111,14 @@ impl BackupSet {
             return None;
         }
 
-        let failure_note = failure_note.unwrap_or_default();
-        let Some(record) = restored.and_then(|index| records.get(index)) else {
-            return Some(format!("{title}: {}{failure_note}", self.loss_without_archive(part.kind, records)));
+        let record = restored.and_then(|index| records.get(index));
+        let lost = match record.map(ArchiveRecord::taken) {
+            None => self.loss_without_archive(part.kind, records),
+            Some(None) => "all changes since the backup, whose time is unknown".to_owned(),
+            Some(Some(taken)) => format!("all changes after {}", taken.strftime("%Y-%m-%d %H:%M UTC")),
         };
-        let changes = match record.taken() {
-            None => "all changes since the backup, whose time is unknown".to_owned(),
-            Some(taken) => format!("all changes after {}", taken.strftime("%Y-%m-%d %H:%M UTC")),
-        };
-        Some(format!("{title}: {changes}{}{failure_note}", describe_flaws(record).unwrap_or_default()))
+        let remarks = record.and_then(describe_flaws).into_iter().chain(failure_note).collect();
+        Some(format!("{title}: {}", RestoreLoss { lost, remarks }))
     }
 
     /// Describes the loss of a part that the steps do not restore.
@@ -165,7 +164,7 @@ impl BackupSet {
             return Some(offer);
         }
         let reason = newest.failure().unwrap_or_else(|| "it does not pass".to_owned());
-        Some(format!("; the newest backup, {}, cannot be used: {reason}", newest.source))
+        Some(format!("The newest backup, {}, cannot be used: {reason}", newest.source))
     }
 
     /// Describes where the archives come from, in the form "of HOSTS in DIRECTORIES".

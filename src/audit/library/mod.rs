@@ -66,9 +66,9 @@ fn audit_locations(
 
     for (position, path) in collection.found().paths.clone().iter().enumerate() {
         let survey = SurveyRequest { profile: Some(Vec::new()), ..survey_for_steps() };
-        let archive = Archive::of(path).sharing(&checksums).surveyed(survey).listed_in(held_lists.target(path));
+        let archive = Archive::of(path).sharing(&checksums).listed_in(held_lists.target(path));
         let started = Instant::now();
-        let result = verify_with_facts(archive, &verifying, secrets);
+        let result = verify_with_facts(archive, survey.into(), &verifying, secrets);
         if let Err(error @ Error::Secret(_)) = result {
             return Err(error);
         }

@@ -9,7 +9,7 @@ use veritar_steps::rescue;
 use super::{Backup, Condition, Series};
 use crate::options::AuditOptions;
 use crate::readiness::{MAX_REPEATED, Readiness};
-use crate::record::{describe_flaws, offer_flawed};
+use crate::record::{RestoreLoss, describe_flaws, offer_flawed};
 
 impl Series {
     /// Returns the archives that the steps restore. If no backup passes, they are the newest chain without damage.
@@ -17,16 +17,16 @@ impl Series {
         if !self.to_restore.is_empty() || self.is_of_cluster {
             return self.restored().collect();
         }
-        let is_restorable =
-            |link: &&Backup| !link.is_deleted && (link.condition == Condition::Intact || link.is_only_flawed);
-        let chains = || {
-            let chains = self.existing().rev().map(|backup| self.chain_to(Some(backup)));
-            chains.filter(|chain| chain.iter().all(is_restorable))
-        };
-        chains()
-            .find(|chain| chain.first().is_some_and(|first| !first.is_incremental))
-            .or_else(|| chains().next())
-            .unwrap_or_default()
+        if let Some(chain) = self.restorable_chains().find(|chain| begins_with_full_backup(chain)) {
+            return chain;
+        }
+        self.restorable_chains().next().unwrap_or_default()
+    }
+
+    /// Returns the chains without damage, the newest first.
+    fn restorable_chains(&self) -> impl Iterator<Item = Vec<&Backup>> {
+        let chains = self.existing().rev().map(|backup| self.chain_to(Some(backup)));
+        chains.filter(|chain| chain.iter().all(|link| is_restorable(link)))
     }
 
     /// Describes what a restore loses. Returns `None` if the series is ready, or if that cannot be said.
@@ -58,20 +58,13 @@ impl Series {
         if first.is_incremental {
             text += &format!(", and the older files unless {} is a full backup", first.name());
         }
-        let record = |backup: &Backup| records.get(backup.record?);
-        text.extend(chain.iter().rev().filter(|link| !link.passes()).find_map(|link| describe_flaws(record(link)?)));
+
+        let mut loss = RestoreLoss { lost: text, remarks: Vec::new() };
+        let mut failing = chain.iter().rev().filter(|link| !link.passes());
+        loss.remarks.extend(failing.find_map(|link| describe_flaws(records.get(link.record?)?)));
         let mut newer = self.existing().rev().take_while(|backup| backup.path != last.path);
-        text.extend(newer.find_map(|backup| match name_before_rejection(&backup.path) {
-            None if backup.passes() => None,
-            None => offer_flawed(record(backup)?),
-            Some(_) => backup.is_only_flawed.then(|| {
-                format!(
-                    "; a newer backup is only flawed, and `veritar audit {}` has its steps",
-                    shell_quoted(&backup.path)
-                )
-            }),
-        }));
-        Some(text)
+        loss.remarks.extend(newer.find_map(|backup| offer_newer(backup, records)));
+        Some(loss.to_string())
     }
 
     fn loss_without_steps(&self, records: &[ArchiveRecord], options: &AuditOptions) -> Option<String> {
@@ -117,4 +110,25 @@ impl Series {
             None => "everything, because no backup can be restored".to_owned(),
         })
     }
+}
+
+fn is_restorable(backup: &Backup) -> bool {
+    !backup.is_deleted && (backup.condition == Condition::Intact || backup.is_only_flawed)
+}
+
+fn begins_with_full_backup(chain: &[&Backup]) -> bool {
+    chain.first().is_some_and(|first| !first.is_incremental)
+}
+
+/// Says how to restore a newer `backup` instead, if it is only flawed.
+fn offer_newer(backup: &Backup, records: &[ArchiveRecord]) -> Option<String> {
+    let was_rejected = name_before_rejection(&backup.path).is_some();
+    if was_rejected && backup.is_only_flawed {
+        let path = shell_quoted(&backup.path);
+        return Some(format!("A newer backup is only flawed, and `veritar audit {path}` has its steps"));
+    }
+    if was_rejected || backup.passes() {
+        return None;
+    }
+    offer_flawed(records.get(backup.record?)?)
 }

@@ -514,3 +514,14 @@ impl<'a> AllSeries<'a> {
         has_ended.then_some("it was ended with `veritar series --end`")
     }
 }
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn an_archive_in_cold_storage_is_no_read_error() {
+        let record = ArchiveRecord { verdict: Overall::Error, is_cold: true, ..ArchiveRecord::default() };
+        assert_eq!(SeriesAudit::default().verdict_of(0, &record), Overall::Inconclusive);
+    }
+}

@@ -7,8 +7,9 @@
 use schemars::JsonSchema;
 use serde::ser::{Error as _, SerializeSeq as _};
 use serde::{Deserialize, Serialize, Serializer};
+use veritar_core::code::{self, Severity};
 use veritar_history::cluster::{AuditedArchive as _, PartKind};
-use veritar_history::document::{ArchiveRecord, Finding, Overall, Tool, Unverified};
+use veritar_history::document::{ArchiveRecord, Finding, Overall, Rank, Tool, Unverified};
 use veritar_steps::{DatabaseNames, Step};
 
 use super::series_json::SeriesDocument;
@@ -71,6 +72,21 @@ impl<'a> AuditDocument<'a> {
         self.archives.packed = Some(packed);
         self
     }
+
+    /// Adds the ranks of all findings, which the HTML page needs.
+    #[must_use]
+    pub fn for_page(mut self) -> Self {
+        self.archives.has_ranks = true;
+        for series in &mut self.series {
+            let mut errors = series.findings.iter().filter(|finding| finding.severity == Severity::Error);
+            series.has_shrunk = errors.any(|error| error.code == code::AUDIT_NEWEST_SHRUNK.id);
+        }
+        let of_series = self.series.iter_mut().flat_map(|series| &mut series.findings);
+        for finding in self.sets.iter_mut().flat_map(|set| &mut set.findings).chain(of_series) {
+            finding.rank = Some(Rank::of(finding));
+        }
+        self
+    }
 }
 
 /// Serialises the archives that still exist. It unpacks one record at a time to save memory.
@@ -82,6 +98,7 @@ struct Archives<'a> {
     packed: Option<&'a PackedRecords>,
     /// Whether to write the lists of a registry's blobs, and large censuses.
     has_blobs: bool,
+    has_ranks: bool,
 }
 
 impl Serialize for Archives<'_> {
@@ -95,7 +112,11 @@ impl Serialize for Archives<'_> {
                 None => record.clone(),
             };
             let blobs = if self.has_blobs { record.blobs.clone() } else { None };
-            list.serialize_element(&self.series.as_reported(index, ArchiveRecord { blobs, ..full }))?;
+            let mut reported = self.series.as_reported(index, ArchiveRecord { blobs, ..full });
+            if self.has_ranks {
+                reported.rank_findings();
+            }
+            list.serialize_element(&reported)?;
         }
         list.end()
     }
@@ -131,7 +152,7 @@ pub fn audit_document<'a>(audit: &'a Audit, records: &'a [ArchiveRecord], has_bl
         planned: records.iter().filter(|record| !record.is_deleted).count(),
         failed: unverified(Unverified::Failed),
         missing: unverified(Unverified::Missing),
-        archives: Archives { records, series: &audit.series, packed: None, has_blobs },
+        archives: Archives { records, series: &audit.series, packed: None, has_blobs, has_ranks: false },
     }
 }
 

@@ -42,7 +42,11 @@ pub(crate) struct SeriesDocument<'a> {
     /// A table in TOML, if a finding rests on a guess that the user can replace with a statement.
     #[serde(skip_serializing_if = "Option::is_none")]
     proposed_table: Option<String>,
-    findings: Vec<Finding>,
+    pub(super) findings: Vec<Finding>,
+    /// Only the report inside an HTML page has it.
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    #[schemars(skip)]
+    pub(super) has_shrunk: bool,
     /// The archives of the newest good backup, even if the series is not ready. For an incremental backup, the list
     /// begins with its full backup.
     to_restore: Vec<&'a str>,
@@ -98,6 +102,7 @@ impl<'a> SeriesDocument<'a> {
             days: series.age_limit.and_then(|limit| Some(limit.days?.to_string())),
             table: series.table.as_ref().map(|table| &*table.name),
             proposed_table: series.draft.as_ref().map(ToString::to_string),
+            has_shrunk: false,
             findings: series.findings.iter().map(Finding::from).collect(),
             to_restore: series.restored().map(|backup| &*backup.path).collect(),
             lost_seconds: series.lost_time(now).map(|lost| lost.as_secs()),

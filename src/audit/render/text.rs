@@ -135,7 +135,10 @@ fn write_only_cluster(
     let has_steps = can_restore && options.has_steps_for(set.verdict);
     let losses = if can_restore || set.verdict == Readiness::NotReady { set.losses(records) } else { Vec::new() };
     write_restore_losses(out, &losses)?;
-    if has_steps {
+    let has_only_titles = has_steps && options.is_brief(out) && set.verdict == Readiness::Ready;
+    if has_only_titles {
+        write_step_titles(out, set, records)?;
+    } else if has_steps {
         write_steps(out, set, records)?;
     }
     if has_steps || !losses.is_empty() {
@@ -143,7 +146,6 @@ fn write_only_cluster(
     }
 
     // With `--fail-on warning`, the warnings can be the cause of the verdict, and must then be explained.
-
     let has_warnings = set.findings_of(Severity::Warning).next().is_some();
     let fails_on_warnings = set.verdict != Readiness::Ready && set.findings_of(Severity::Error).next().is_none();
     let is_brief = options.is_brief(out);
@@ -157,7 +159,7 @@ fn write_only_cluster(
         writeln!(out)?;
     }
 
-    let hint = match (is_brief && has_steps, omits_explanations) {
+    let hint = match (is_brief && has_steps && !has_only_titles, omits_explanations) {
         (true, true) => "Use --no-steps to omit the restore steps, or --verbose to explain the warnings.",
         (true, false) => "Use --no-steps to omit the restore steps.",
         (false, true) => "Use --verbose to explain the warnings.",
@@ -418,6 +420,14 @@ fn write_steps(out: &mut dyn TextWriter, set: &BackupSet, records: &[ArchiveReco
     writeln!(out, "How to restore it (run the commands as root in bash, and stop if a step fails):")?;
     for (step, number) in set.lossy_steps(records).into_iter().zip(1..) {
         write_restore_step(out, number, &step.into())?;
+    }
+    Ok(())
+}
+
+fn write_step_titles(out: &mut dyn TextWriter, set: &BackupSet, records: &[ArchiveRecord]) -> io::Result<()> {
+    writeln!(out, "How to restore it (--verbose prints the commands):")?;
+    for (step, number) in set.lossy_steps(records).into_iter().zip(1..) {
+        out.prose(&format!("  {number:>2}. "), &escaped_message(&step.action))?;
     }
     Ok(())
 }

@@ -136,7 +136,7 @@ pub(super) fn settings(options: &VerifyOptions, reading: &ReadSettings<'_>) -> S
     for added in rule_sets.iter().filter(|rules| rules.is_addition()) {
         add_all("added rules", &[added.id().as_bytes()]);
     }
-    add_all("options", &[encoding::verify_options(options).as_bytes()]);
+    add_all("options", &encoding::verify_options(options).iter().map(String::as_bytes).collect::<Vec<_>>());
     add_all("certificates", &options.read.trust.certificates.iter().map(Vec::as_slice).collect::<Vec<_>>());
     add_all("inside", &reading.inside.iter().map(Vec::as_slice).collect::<Vec<_>>());
     for (name, paths) in [
@@ -160,7 +160,8 @@ pub(super) fn list_settings(options: &ReadOptions) -> String {
     // `diff` raises the limit for holes, and the other limit is about the memory of a command.
     let limits = options.limits.values().filter(|(name, _)| !["hole-bytes", "compared-bytes"].contains(name));
     let limits: String = limits.map(|(name, value)| format!(" {name}={value}")).collect();
-    let text = format!("{} {}{limits}", env!("CARGO_PKG_VERSION"), options.trust.allow_unauthenticated);
+    // The first release hashed its version. That text stays, because `LIST_FORMAT` alone says when lists are outdated.
+    let text = format!("0.1.0 {}{limits}", options.trust.allow_unauthenticated);
     blake3::hash(text.as_bytes()).to_string()
 }
 

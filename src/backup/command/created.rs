@@ -295,4 +295,13 @@ mod tests {
         std::fs::create_dir(top.path().join("new")).unwrap();
         assert!(matches!(absent.prove_created(), Err(Doubt::Older(_))));
     }
+
+    #[test]
+    fn a_path_that_a_new_link_redirects_is_not_deleted() {
+        let top = tempfile::tempdir().unwrap();
+        let absent = AbsentPath::observe(&top.path().join("link/dump")).unwrap();
+        std::os::unix::fs::symlink(".", top.path().join("link")).unwrap();
+        std::fs::write(top.path().join("dump"), "rows").unwrap();
+        assert!(matches!(absent.prove_created(), Err(Doubt::Redirected(_))));
+    }
 }

@@ -283,6 +283,7 @@ fn run(
         name: &name,
         created,
         named_paths,
+        skips_layers_by_default: result.receipt.product == "images",
         survey,
         verified,
         encoding: &encoding,

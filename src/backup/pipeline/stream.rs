@@ -21,7 +21,7 @@ use veritar_core::SecretProvider;
 use veritar_history::document::VerifiedBytes;
 use veritar_io::process::CommandFailure;
 use veritar_io::{BufferedSource, ChunkSender, chunk_channel};
-use veritar_verify::{Archive, BackupSurvey, SurveyRequest, Verification, VerifyOptions, verify_with_facts};
+use veritar_verify::{Archive, BackupSurvey, Request, SurveyRequest, Verification, VerifyOptions, verify_with_facts};
 
 use crate::encrypt::{ArchiveEncoder, ArchiveEncoding, EncryptError};
 use crate::error::BackupError;
@@ -39,6 +39,7 @@ pub(super) struct StreamOptions<'a> {
     pub(super) created: jiff::Timestamp,
     /// The paths in the archive that the user has named.
     pub(super) named_paths: &'a [Vec<u8>],
+    pub(super) skips_layers_by_default: bool,
     pub(super) survey: BackupSurvey,
     pub(super) verified: VerifiedBytes,
     pub(super) encoding: &'a ArchiveEncoding,
@@ -68,14 +69,20 @@ pub(super) fn stream(
     let is_table = FileName::new(options.name.as_bytes()).has_inner_suffix(&["csv", "tsv"]);
     let archive = Archive::from_source(options.name, Box::new(BufferedSource::new(receiver)))
         .with_file_name(is_table.then_some("data.csv"))
-        .with_named_paths(options.named_paths.to_vec())
-        .surveyed(SurveyRequest { backup: Some(options.survey), ..SurveyRequest::default() })
-        .with_backup_time(options.created.as_second())
         .encrypted_later(options.verified == VerifiedBytes::BeforeEncryption);
+    let request = Request {
+        survey: SurveyRequest { backup: Some(options.survey), ..SurveyRequest::default() },
+        named_paths: options.named_paths.to_vec(),
+        backup_time: Some(options.created.as_second()),
+        skips_layers_by_default: options.skips_layers_by_default,
+        ..Request::default()
+    };
 
     std::thread::scope(|scope| {
         let builder = std::thread::Builder::new().name("verify".to_owned());
-        let verifier = match builder.spawn_scoped(scope, move || verify_with_facts(archive, options.verify, secrets)) {
+        let verifier = match builder
+            .spawn_scoped(scope, move || verify_with_facts(archive, request, options.verify, secrets))
+        {
             Ok(verifier) => verifier,
             Err(error) => {
                 let message = format!("failed to start a thread: {error}; check the limits for processes and memory");
@@ -209,5 +216,17 @@ impl<W: Write> Write for Tee<W> {
 
     fn flush(&mut self) -> io::Result<()> {
         self.out.flush()
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn nothing_is_written_after_a_stop() {
+        let (sender, _receiver) = chunk_channel(1);
+        let mut tee = Tee { out: Vec::new(), verifier: VerifierInput(sender), stop: Arc::new(true.into()) };
+        assert!(tee.write(b"data").is_err() && tee.out.is_empty());
     }
 }

@@ -5,7 +5,7 @@
 use veritar_core::{KnownSecrets, Secret, escaped_path, escaped_short};
 use veritar_history::document::{ChainPosition, DatabaseIdentity, Overall, Receipt, RunFinding, last_without_baseline};
 use veritar_history::{Baseline, Census, ItemChoices, Level, Sighting};
-use veritar_verify::{BackupSurvey, SurveyRequest, Verification, verify_with_facts};
+use veritar_verify::{BackupSurvey, Request, SurveyRequest, Verification, verify_with_facts};
 
 use super::BackupOptions;
 use super::chain::start_on_disk;
@@ -13,7 +13,7 @@ use crate::context::BackupContext;
 use crate::error::BackupError;
 use crate::jobs::{join_job, presence_on_disk, warn_about_changing_paths};
 use crate::product::Inspection;
-use crate::publish::{ArchiveCondition, Pruner, Retention, TargetDirectory};
+use crate::publish::{Pruner, Retention, StoredFileState, TargetDirectory};
 use crate::secret_change::{BackupSecrets, EarlierArchives, Opening, compare_secrets};
 use crate::series::{self, JoinedSeries};
 
@@ -177,12 +177,13 @@ pub(super) fn read_again(
 ) -> Option<Verification> {
     let name = &receipt.archive;
     let backup = Some(BackupSurvey { paths_since: Some(start_on_disk(receipt)), ..BackupSurvey::default() });
-    let archive = options.target.archive(name)?.with_named_paths(named_paths.to_vec());
-    let archive = archive.surveyed(SurveyRequest { backup, ..SurveyRequest::default() });
+    let archive = options.target.archive(name)?;
+    let survey = SurveyRequest { backup, ..SurveyRequest::default() };
+    let request = Request { named_paths: named_paths.to_vec(), ..survey.into() };
     context.notify(&format!("reading {} to compare its contents", escaped_short(name.as_bytes())));
     let passphrases = options.encoding.encryption.iter().flat_map(|encryption| encryption.passphrases.clone());
     let mut secrets = KnownSecrets { passphrases: passphrases.collect(), ..KnownSecrets::default() };
-    verify_with_facts(archive, &options.verify, &mut secrets).ok()
+    verify_with_facts(archive, request, &options.verify, &mut secrets).ok()
 }
 
 /// Records in `receipt` which earlier archives can be opened with the secrets of this backup, and warns if the secrets
@@ -242,7 +243,7 @@ impl EarlierArchives for StoredArchives<'_> {
     }
 
     fn is_intact(&mut self, receipt: &Receipt) -> bool {
-        *self.pruner.check(receipt) == ArchiveCondition::Intact
+        *self.pruner.check(receipt) == StoredFileState::Intact
     }
 }
 

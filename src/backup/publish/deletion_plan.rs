@@ -19,7 +19,7 @@ use super::witness::{Witness, WitnessConditions, WitnessSearch};
 
 /// The state of an archive file, as far as this run has checked it.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub enum ArchiveCondition {
+pub enum StoredFileState {
     /// The file has the size that its receipt states, and has not been read.
     Unchecked,
     /// This run either wrote and verified the file, or read it and found that its digest matches the receipt.
@@ -43,7 +43,7 @@ pub struct StoredArchive {
     /// The receipt of the archive.
     pub receipt: Receipt,
     /// The condition of the archive file.
-    pub condition: ArchiveCondition,
+    pub condition: StoredFileState,
     /// Whether the user has put a hold on the archive, which protects it from deletion.
     pub is_held: bool,
 }
@@ -51,7 +51,7 @@ pub struct StoredArchive {
 impl StoredArchive {
     /// Returns whether the policy counts this archive as a backup. Only such an archive is ever deleted.
     fn is_counted(&self) -> bool {
-        use ArchiveCondition::{Intact, NotWritten, Unchecked};
+        use StoredFileState::{Intact, NotWritten, Unchecked};
         self.receipt.has_passed() && matches!(self.condition, Unchecked | Intact | NotWritten)
     }
 }
@@ -154,7 +154,7 @@ pub(super) fn plan_at<'i>(
     let mut named_as_base: BTreeSet<&String> = BTreeSet::new();
     let chains = chains_of_counted(&archives);
     for ((archive, chain), mut reasons) in counted.into_iter().zip(chains).zip(by_policy).rev() {
-        if archive.condition == ArchiveCondition::NotWritten {
+        if archive.condition == StoredFileState::NotWritten {
             continue;
         }
         if archive.is_held {
@@ -223,16 +223,47 @@ fn add_suspect_and_obsolete<'i>(plan: &mut DeletionPlan<'i>, archives: Vec<&'i S
     let oldest_kept = plan.kept.first().map(|(receipt, _)| receipt.order_in_series());
     for archive in archives {
         match archive.condition {
-            ArchiveCondition::Damaged | ArchiveCondition::Mismatched | ArchiveCondition::Unverifiable(_) => {
+            StoredFileState::Damaged | StoredFileState::Mismatched | StoredFileState::Unverifiable(_) => {
                 plan.suspect.push(archive);
             }
-            ArchiveCondition::Missing => {
+            StoredFileState::Missing => {
                 let is_older = oldest_kept.is_some_and(|oldest| archive.receipt.order_in_series() < oldest);
                 if is_older && !archive.is_held {
                     plan.obsolete_receipts.push(&archive.receipt);
                 }
             }
-            ArchiveCondition::Unchecked | ArchiveCondition::Intact | ArchiveCondition::NotWritten => {}
+            StoredFileState::Unchecked | StoredFileState::Intact | StoredFileState::NotWritten => {}
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    use veritar_history::document::{ChainPosition, Overall};
+
+    fn stored(sequence: u64, chain: Option<ChainPosition>) -> StoredArchive {
+        let mut receipt = Receipt::new("command", jiff::Timestamp::from_second(sequence.cast_signed()).unwrap());
+        receipt.archive = sequence.to_string();
+        receipt.sequence = sequence;
+        receipt.verdict = Overall::Pass;
+        receipt.chain = chain;
+        StoredArchive { is_held: receipt.chain.is_some(), receipt, condition: StoredFileState::Unchecked }
+    }
+
+    #[test]
+    fn no_replacement_is_sought_for_the_base_of_a_held_increment() {
+        let increment = ChainPosition { is_incremental: true, ..ChainPosition::default() };
+        let differential =
+            ChainPosition { builds_on: vec!["1".to_owned()], skips_predecessor: true, ..increment.clone() };
+        for chain in [increment, differential] {
+            let archives = vec![stored(1, None), stored(2, Some(chain)), stored(3, None)];
+            let inventory = Inventory { archives, ..Inventory::default() };
+            let policy = Retention { last: 1, ..Retention::default() };
+            let plan = plan_deletions(&inventory, &inventory.series_of("1").unwrap(), &policy, JobSelection::All);
+            assert_eq!(plan.kept[0].1, [KeepReason::NeededByIncremental]);
+            assert!(plan.deletions.is_empty() && plan.to_check.is_empty());
         }
     }
 }

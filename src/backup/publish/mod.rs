@@ -47,7 +47,7 @@ mod job_policy;
 mod error;
 mod writer;
 
-pub use deletion_plan::{ArchiveCondition, Inventory, StoredArchive, plan_deletions};
+pub use deletion_plan::{Inventory, StoredArchive, StoredFileState, plan_deletions};
 pub use error::PublishError;
 pub use failed::expired_failed;
 pub use files::Files;

@@ -9,21 +9,21 @@ use veritar_history::document::Receipt;
 use veritar_io::{ChunkStream as _, ReaderStream};
 use veritar_verify::{DigestHasher, HashAlgorithms};
 
-use super::deletion_plan::ArchiveCondition;
+use super::deletion_plan::StoredFileState;
 use super::files::Files;
 
 /// Returns whether the archive is intact or damaged, or why that is unknown.
-pub(super) fn compare_with_receipt(files: &dyn Files, receipt: &Receipt, stop: &AtomicBool) -> ArchiveCondition {
+pub(super) fn compare_with_receipt(files: &dyn Files, receipt: &Receipt, stop: &AtomicBool) -> StoredFileState {
     let (algorithms, expected) = match (receipt.digests.get("sha256"), receipt.digests.get("blake3")) {
         (Some(digest), _) => (HashAlgorithms::SHA256, digest),
         (None, Some(digest)) => (HashAlgorithms { sha256: false, blake3: true }, digest),
-        (None, None) => return ArchiveCondition::Unverifiable("its receipt has no digest".to_owned()),
+        (None, None) => return StoredFileState::Unverifiable("its receipt has no digest".to_owned()),
     };
     debug!("{}: read again, to compare it with its receipt", receipt.archive);
     match digest_of(files, &receipt.archive, algorithms, stop) {
-        Ok(actual) if actual.as_ref() == Some(expected) => ArchiveCondition::Intact,
-        Ok(_) => ArchiveCondition::Damaged,
-        Err(error) => ArchiveCondition::Unverifiable(error.to_string()),
+        Ok(actual) if actual.as_ref() == Some(expected) => StoredFileState::Intact,
+        Ok(_) => StoredFileState::Damaged,
+        Err(error) => StoredFileState::Unverifiable(error.to_string()),
     }
 }
 

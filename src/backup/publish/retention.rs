@@ -16,7 +16,7 @@ use tracing::debug;
 use veritar_core::escaped_path;
 use veritar_history::document::{KeptArchive, Receipt, SeriesId};
 
-use super::deletion_plan::{ArchiveCondition, DeletionPlan, Inventory, StoredArchive, plan_at};
+use super::deletion_plan::{DeletionPlan, Inventory, StoredArchive, StoredFileState, plan_at};
 use super::files::Files;
 use super::job_policy::JobSelection;
 use super::keep::{KeepReason, Retention};
@@ -88,7 +88,7 @@ pub struct Pruner {
     policy: Retention,
     mode: Mode,
     /// The condition of each archive that this run has read or written, by name.
-    checked: BTreeMap<String, ArchiveCondition>,
+    checked: BTreeMap<String, StoredFileState>,
     stop: Arc<AtomicBool>,
 }
 
@@ -138,13 +138,13 @@ impl Pruner {
 
     /// Deletes the expired archives in the series of `published`, which this run has written and verified.
     pub(crate) fn prune_after(&mut self, published: &Receipt) -> Expired {
-        self.checked.insert(published.archive.clone(), ArchiveCondition::Intact);
+        self.checked.insert(published.archive.clone(), StoredFileState::Intact);
         self.run(self.mode, None, JobSelection::Newest, |inventory| inventory.series_of(&published.archive))
     }
 
     /// Reports what [`Self::prune_after`] will do once `next` is published.
     pub(crate) fn predict_after(&mut self, next: &Receipt) -> Expired {
-        let mut expired = self.run_with_next(Mode::DryRun, next, ArchiveCondition::Intact);
+        let mut expired = self.run_with_next(Mode::DryRun, next, StoredFileState::Intact);
         let next_path = self.files.path_of(NEXT_ARCHIVE);
         expired.kept.retain(|(path, _)| *path != next_path);
         expired
@@ -153,11 +153,11 @@ impl Pruner {
     /// Frees space before `next` is written. The policy counts `next` when it decides which archives have expired. An
     /// expired archive is still only deleted if a newer, intact archive already exists to replace it.
     pub(crate) fn make_room(&mut self, next: &Receipt) -> Expired {
-        self.run_with_next(self.mode, next, ArchiveCondition::NotWritten)
+        self.run_with_next(self.mode, next, StoredFileState::NotWritten)
     }
 
     /// Reads an archive and compares it with its receipt, unless this run has done so already.
-    pub(crate) fn check(&mut self, receipt: &Receipt) -> &ArchiveCondition {
+    pub(crate) fn check(&mut self, receipt: &Receipt) -> &StoredFileState {
         let checked = self.checked.entry(receipt.archive.clone());
         checked.or_insert_with(|| recheck::compare_with_receipt(&*self.files, receipt, &self.stop))
     }
@@ -177,12 +177,12 @@ impl Pruner {
 
     /// Returns a warning for each archive that [`Self::check`] found damaged.
     pub(crate) fn damage_warnings(&self) -> Vec<String> {
-        let damaged = self.checked.iter().filter(|(_, condition)| **condition == ArchiveCondition::Damaged);
+        let damaged = self.checked.iter().filter(|(_, condition)| **condition == StoredFileState::Damaged);
         damaged.map(|(name, _)| damage_warning(&self.files.path_of(name))).collect()
     }
 
     /// Applies the policy as if `next` already existed with this condition.
-    fn run_with_next(&mut self, mode: Mode, next: &Receipt, condition: ArchiveCondition) -> Expired {
+    fn run_with_next(&mut self, mode: Mode, next: &Receipt, condition: StoredFileState) -> Expired {
         let mut receipt = next.clone();
         NEXT_ARCHIVE.clone_into(&mut receipt.archive);
         let next = StoredArchive { receipt, condition, is_held: false };
@@ -266,6 +266,13 @@ impl Pruner {
 
         let history =
             StoredReceipts::of(files).and_then(StoredReceipts::with_decisions).map_err(|error| error.to_string())?;
+        if let Some(held) = history.held_without_receipt() {
+            return Err(format!(
+                "{} is on hold, but has no valid receipt that says which archives it builds on; restore its receipt, \
+                 or move it away together with those archives",
+                escaped_path(&files.path_of(held))
+            ));
+        }
         if mode == Mode::Delete {
             holds::add_missing_files(files, &history);
         }
@@ -273,10 +280,10 @@ impl Pruner {
         let mut archives = Vec::new();
         for receipt in &history.receipts {
             let condition = match archive_state(files, &receipt.archive, Some(receipt.bytes)) {
-                ArchiveState::Missing => ArchiveCondition::Missing,
-                ArchiveState::Mismatched => ArchiveCondition::Mismatched,
+                ArchiveState::Missing => StoredFileState::Missing,
+                ArchiveState::Mismatched => StoredFileState::Mismatched,
                 ArchiveState::Present => {
-                    self.checked.get(&receipt.archive).cloned().unwrap_or(ArchiveCondition::Unchecked)
+                    self.checked.get(&receipt.archive).cloned().unwrap_or(StoredFileState::Unchecked)
                 }
             };
             let is_held = history.is_held(&receipt.archive);
@@ -336,14 +343,16 @@ impl Pruner {
         for archive in &plan.suspect {
             let path = path_of(&archive.receipt);
             match &archive.condition {
-                ArchiveCondition::Damaged => expired.damaged.push(path),
-                ArchiveCondition::Unverifiable(reason) => expired.warnings.push(format!(
+                StoredFileState::Damaged => expired.damaged.push(path),
+                StoredFileState::Unverifiable(reason) => expired.warnings.push(format!(
                     "{} could not be checked, so it does not replace older archives: {reason}",
                     escaped_path(&path)
                 )),
                 _ => {
                     let order = archive.receipt.order_in_series();
-                    expired.is_newest_mismatched |= plan.kept.iter().all(|(good, _)| good.order_in_series() < order);
+                    if plan.kept.iter().all(|(good, _)| good.order_in_series() < order) {
+                        expired.is_newest_mismatched = true;
+                    }
                     expired.mismatched.push(path);
                 }
             }
@@ -363,4 +372,26 @@ pub(super) fn delete(files: &dyn Files, contents: &[&str], receipt: &str) -> Res
         files.sync()?;
     }
     files.remove(receipt).map_err(PublishError::io("delete", files.path_of(receipt)))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_failed_read_stays_failed_and_stops_all_deletions() {
+        let top = tempfile::tempdir().unwrap();
+        let directory = TargetDirectory::open(&Target::Directory(top.path().to_owned())).unwrap();
+        let pruner = Pruner::new(&directory, Retention::default(), Arc::default());
+        let (files, link) = (&*pruner.files, top.path().join("loop"));
+        assert!(pruner.inventory(Mode::Delete).is_ok());
+
+        std::os::unix::fs::symlink("loop", &link).unwrap();
+        let error = files.receipts().summary(files, "loop/a.tar").unwrap_err();
+        std::fs::remove_file(&link).unwrap();
+        assert!(files.receipts().summary(files, "loop/a.tar").is_err());
+
+        files.receipts().add_error(&PublishError::io("read", link)(error));
+        assert!(pruner.inventory(Mode::Delete).is_err());
+    }
 }

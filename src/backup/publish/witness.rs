@@ -12,7 +12,7 @@ use veritar_history::{Baseline, Loss, SizeChange};
 use veritar_verify::is_built_in_product;
 
 use super::chains::Chain;
-use super::deletion_plan::{ArchiveCondition, StoredArchive};
+use super::deletion_plan::{StoredArchive, StoredFileState};
 use super::keep::KeepReason;
 
 /// A newer archive that meets all conditions for replacing an older one. Only this module can create it.
@@ -53,7 +53,7 @@ pub(super) struct WitnessConditions<'a> {
 impl<'a> WitnessConditions<'a> {
     pub(super) fn new(archives: &[&'a StoredArchive], decisions: &'a SeriesDecisions, series: &SeriesId) -> Self {
         // The archive that is about to be written is ignored, because its run may still fail.
-        let published = archives.iter().filter(|archive| archive.condition != ArchiveCondition::NotWritten);
+        let published = archives.iter().filter(|archive| archive.condition != StoredFileState::NotWritten);
 
         // The user can join several machines in one series. A backup by one of them says nothing about the renames of
         // another, so each machine has its own current and previous name.
@@ -72,7 +72,7 @@ impl<'a> WitnessConditions<'a> {
         let released = ReleasedSecrets::new(archives, decisions, series);
         let last_without_baseline = last_without_baseline(archives.iter().map(|archive| &archive.receipt));
         let jobs = Jobs::of(archives.iter().map(|archive| &archive.receipt));
-        let has_intact_archive = archives.iter().any(|archive| archive.condition == ArchiveCondition::Intact);
+        let has_intact_archive = archives.iter().any(|archive| archive.condition == StoredFileState::Intact);
         let compared = compared.collect();
         Self { decisions, jobs, previous_hosts, released, compared, last_without_baseline, has_intact_archive }
     }
@@ -119,7 +119,7 @@ impl<'a> WitnessConditions<'a> {
             return WitnessSearch::NotFound(reason);
         }
 
-        let intact = candidates.iter().find(|newer| newer.condition == ArchiveCondition::Intact);
+        let intact = candidates.iter().find(|newer| newer.condition == StoredFileState::Intact);
         match (intact, candidates.first()) {
             (Some(intact), _) => WitnessSearch::Found(Witness(&intact.receipt)),
             (None, Some(unchecked)) => WitnessSearch::NeedsCheck(&unchecked.receipt),
@@ -153,7 +153,7 @@ impl<'a> WitnessConditions<'a> {
         // An accepted scope does not replace this comparison: a path that both jobs name may be empty in the newer one.
         require(candidates, KeepReason::NotCompared, |newer| self.knows_items_of(newer, old))?;
 
-        let latest = candidates.first().copied().filter(|latest| latest.condition == ArchiveCondition::Intact);
+        let latest = candidates.first().copied().filter(|latest| latest.condition == StoredFileState::Intact);
         require(candidates, KeepReason::LastCopy, |newer| {
             // The losses would be forgotten with this receipt, unless a newer one carries them on.
             let forgets_losses =

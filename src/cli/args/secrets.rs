@@ -159,6 +159,7 @@ impl Secrets {
 
         let mut secret_keys = Vec::new();
         for path in &typed.secret_key {
+            refuse_name_in_keyring(path)?;
             let key = whole_secret("secret key", path)?;
             if !has_secret_key(&key) && !has_age_identity(&key) {
                 let path = escaped_path(path);
@@ -426,6 +427,22 @@ fn unlock_key_in(path: &Path) -> Result<Secret, CliError> {
             "{path} contains no unlock key; `docker swarm unlock-key` prints one, which is SWMKEY-1- followed by 43 characters"
         ))
     })
+}
+
+/// Refuses an address or a fingerprint, which is how gpg names a key.
+fn refuse_name_in_keyring(path: &Path) -> Result<(), CliError> {
+    let name = path.to_string_lossy();
+    let digits = name.trim_start_matches("0x");
+    let is_fingerprint = [8, 16, 40].contains(&digits.len()) && digits.bytes().all(|byte| byte.is_ascii_hexdigit());
+    let is_address = name.contains('@') && !name.contains(['/', ':', '\n']);
+    if (is_fingerprint || is_address) && !path.exists() {
+        return Err(CliError::Usage(format!(
+            "--secret-key takes a file, because veritar does not read gpg's keyring; export the key with `(umask 077; \
+             gpg --export-secret-keys {} > backup.key)`, and use `--secret-key backup.key`",
+            escaped(shell_quoted(&name).as_bytes())
+        )));
+    }
+    Ok(())
 }
 
 fn unreadable(what: &str, path: &Path, error: &io::Error) -> CliError {

@@ -2,6 +2,7 @@
 //! exist but whose meaning is clear, and it keeps secrets out of the message.
 
 use std::ffi::OsString;
+use std::io::{self, IsTerminal as _};
 use std::path::Path;
 
 use clap::error::{ContextKind, ContextValue, ErrorKind};
@@ -54,6 +55,15 @@ pub(crate) fn with_suggestion(mut error: clap::Error, words: &[OsString], all: &
         // The usage line would show the option with the most similar name, which is not the one to recommend.
         error.remove(ContextKind::Usage);
         error.remove(ContextKind::SuggestedArg);
+        error.insert(ContextKind::Suggested, ContextValue::StyledStrs(vec![tip.into()]));
+    } else if error.kind() == ErrorKind::MissingRequiredArgument
+        && let name @ ("verify" | "list" | "show") = chosen(all, words).get_name()
+        && words.get(1).is_some_and(|first| first == name)
+        && !io::stdin().is_terminal()
+        && let Some(ContextValue::Strings(missing)) = error.get(ContextKind::InvalidArg)
+        && missing.iter().any(|argument| !argument.starts_with('-'))
+    {
+        let tip = format!("to read the archive from standard input, run `veritar {name} -`");
         error.insert(ContextKind::Suggested, ContextValue::StyledStrs(vec![tip.into()]));
     }
     error

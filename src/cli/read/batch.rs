@@ -13,7 +13,7 @@ use std::time::{Duration, Instant};
 use veritar_audit::StatedChecks;
 use veritar_io::ArchivePath;
 use veritar_verify::{
-    Archive, Error, Exclusions, FolderChecksums, ListTarget, Progress, SurveyRequest, Verdict, Verification,
+    Archive, Error, Exclusions, FolderChecksums, ListTarget, Progress, Request, SurveyRequest, Verdict, Verification,
     VerifyOptions, verify_inside,
 };
 
@@ -122,13 +122,10 @@ impl Batch {
         survey: SurveyRequest,
         options: &VerifyOptions,
     ) -> Result<Vec<Verification>, Error> {
-        let archive = Archive::of(path)
-            .sharing(&self.checksums)
-            .surveyed(survey)
-            .listed_in(list)
-            .excluding(&self.exclusions)
-            .compared_with(self.records.for_archive(path));
-        verify_inside(archive, &self.inside, options, &mut &self.secrets)
+        let archive =
+            Archive::of(path).sharing(&self.checksums).listed_in(list).compared_with(self.records.for_archive(path));
+        let request = Request { exclusions: Arc::clone(&self.exclusions), ..survey.into() };
+        verify_inside(archive, request, &self.inside, options, &mut &self.secrets)
     }
 }
 

@@ -1,4 +1,4 @@
-//! Adds its series and its time to each record in the HTML report of `verify`.
+//! Adds its series, its time and the ranks of its findings to each record in the HTML report of `verify`.
 
 use std::collections::BTreeMap;
 use std::io;
@@ -36,6 +36,9 @@ impl SeriesOfArchives {
 
     pub(super) fn add_to(&self, index: usize, record: &str) -> io::Result<String> {
         let mut fields: Map<String, Value> = serde_json::from_str(record)?;
+        let mut record = ArchiveRecord::from_json(record)?;
+        record.rank_findings();
+        fields.insert("findings".to_owned(), serde_json::to_value(record.findings)?);
         // The page does not show the census, which can have megabytes.
         if let Some(Value::Object(facts)) = fields.get_mut("facts") {
             facts.remove("census");

@@ -241,13 +241,11 @@ fn extraction_hint(offset: usize, format: &str) -> String {
 
 /// The offset and format of an archive that begins after text.
 fn find_archive_after_text(head: &[u8], is_header: IsHeader<'_>) -> Option<(usize, &'static str)> {
-    /// The magic numbers of layers that are unlikely to occur in text by chance.
-    const MAGICS: [&[u8]; 6] =
-        [b"\x1F\x8B\x08", b"\x28\xB5\x2F\xFD", b"\xFD7zXZ\0", b"BZh", b"LZIP", b"\x04\x22\x4D\x18"];
     let is_text = |byte: &&u8| matches!(**byte, 0x08 | b'\t' | b'\r' | b'\n' | 0x1B | b' '..=b'~' | 0x80..);
     let text_bytes = head.iter().take(MAX_TEXT_BYTES).take_while(is_text).count();
     let searched = head.get(..text_bytes.saturating_add(BLOCK_BYTES)).unwrap_or(head);
-    let layers = MAGICS.iter().flat_map(|magic| memchr::memmem::find_iter(searched, magic));
+    let magics = Format::SEARCHED.iter().filter_map(|format| format.compression()?.magic);
+    let layers = magics.flat_map(|magic| memchr::memmem::find_iter(searched, magic));
     let lines = possible_message_starts(head.get(..text_bytes).unwrap_or(head));
     let offsets = layers.chain(lines).chain(find_headers(searched, is_header).next());
     let offsets = offsets.filter(|offset| *offset <= text_bytes);

@@ -14,7 +14,7 @@ use veritar_io::{MemorySource, Source, leading_zeros};
 
 use super::effort::DECODER_SETUP_WORK;
 use super::undo::{Undone, is_foreign_text, text_before_layer};
-use super::{FORMATS, SalvageContext, common_prefix_bytes, openpgp, restart, sniff_start};
+use super::{SalvageContext, common_prefix_bytes, openpgp, restart, sniff_start};
 use crate::layer::OpenedLayer;
 use crate::layer_report::{Format, Integrity, LayerReport};
 use crate::salvaged::{Collector, Salvaged};
@@ -260,7 +260,7 @@ impl PartsDecoder<'_, '_> {
     /// Salvages a part that the strict decoder rejected, and adds its content.
     fn add_damaged(&mut self, format: Format, input: &Salvaged, strict: StrictResult) -> io::Result<()> {
         self.downgrade_to(Decoding::Salvaged);
-        let Some((_, salvage)) = FORMATS.iter().find(|(known, _)| *known == format) else {
+        let Some(salvage) = format.salvager() else {
             return self.add_unfinished(format, input, strict.content);
         };
         // The output of the strict decoder is dropped here to save temporary space. It is decoded again if salvaging

@@ -66,16 +66,28 @@ trait Salvage {
     fn salvage(&self, input: &Salvaged, context: &mut SalvageContext<'_>) -> io::Result<Salvaged>;
 }
 
-/// The formats that can be decoded beyond the first damage.
-const FORMATS: [(Format, &dyn Salvage); 7] = [
-    (Format::Xz, &xz::Xz),
-    (Format::Bzip2, &bzip2::Bzip2),
-    (Format::Lzip, &lzip::Lzip),
-    (Format::Zstd, &zstd::Zstd),
-    (Format::Gzip, &deflate::Gzip),
-    (Format::Lz4, &lz4::Lz4),
-    (Format::OpenPgp, &openpgp::OpenPgp),
-];
+impl Format {
+    /// Returns `None` unless the format can be decoded beyond the first damage.
+    fn salvager(self) -> Option<&'static dyn Salvage> {
+        match self {
+            Self::Xz => Some(&xz::Xz),
+            Self::Bzip2 => Some(&bzip2::Bzip2),
+            Self::Lzip => Some(&lzip::Lzip),
+            Self::Zstd => Some(&zstd::Zstd),
+            Self::Gzip => Some(&deflate::Gzip),
+            Self::Lz4 => Some(&lz4::Lz4),
+            Self::OpenPgp => Some(&openpgp::OpenPgp),
+            Self::Compress
+            | Self::Age
+            | Self::OpenSsl
+            | Self::Zip
+            | Self::Tar
+            | Self::Cpio
+            | Self::File
+            | Self::Folder => None,
+        }
+    }
+}
 
 /// The settings for salvaging, and callbacks that recognise archives, whose formats this crate does not know.
 pub struct SalvageContext<'a> {
@@ -213,13 +225,14 @@ impl SalvageContext<'_> {
         // Compressed members of the archive also contain blocks, which could be mistaken for those of a layer. The end
         // of the input is therefore the best evidence. Failing that, the earliest block decides, because the first
         // block of a layer usually precedes those of the members.
-        if let Some((format, _)) = FORMATS.iter().find(|(_, salvage)| salvage.is_end(input)) {
+        let salvagers = Format::SEARCHED.iter().filter_map(|format| Some((format, format.salvager()?)));
+        if let Some((format, _)) = salvagers.clone().find(|(_, salvage)| salvage.is_end(input)) {
             return Some(*format);
         }
         if self.has_member(input) {
             return None;
         }
-        let first_blocks = FORMATS.iter().filter_map(|(format, salvage)| Some((salvage.first_block(input)?, *format)));
+        let first_blocks = salvagers.filter_map(|(format, salvage)| Some((salvage.first_block(input)?, *format)));
         first_blocks.min_by_key(|(offset, _)| *offset).map(|(_, format)| format)
     }
 

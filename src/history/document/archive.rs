@@ -351,6 +351,10 @@ pub struct Finding {
     /// Advice on what to do about the finding.
     #[serde(default)]
     pub help: Cow<'static, str>,
+    /// Only the report inside an HTML page has it.
+    #[serde(skip_deserializing, skip_serializing_if = "Option::is_none")]
+    #[schemars(skip)]
+    pub rank: Option<super::Rank>,
 }
 
 impl From<&veritar_core::Finding> for Finding {
@@ -374,6 +378,7 @@ impl From<&veritar_core::Finding> for Finding {
             root: path(&finding.root),
             why: text(&finding.why, finding.code.why),
             help: text(&finding.fix, finding.code.fix),
+            rank: None,
         }
     }
 }

@@ -380,4 +380,16 @@ mod tests {
         assert!(!descriptor.is_tar_layer());
         assert!(matches!(descriptor.reference("manifest", ""), Ok(Some(Reference { must_be_manifest: false, .. }))));
     }
+
+    #[test]
+    fn a_manifest_that_is_too_deep_to_read_is_reported() {
+        let text = format!(
+            r#"{{"schemaVersion": 2, "layers": [], "config": {{}}, "x": {}{}}}"#,
+            "[".repeat(999),
+            "]".repeat(999)
+        );
+        let mut result = ProbeResult::default();
+        parse_manifest(text.as_bytes(), "", NeededBy::Always, &mut result, &mut Vec::new());
+        assert_eq!(result.faults()[0].code, &code::JSON_BEYOND);
+    }
 }

@@ -126,3 +126,16 @@ fn page_checksum(page: &[u8], nonce: u32) -> u32 {
     let count = highest_offset.div_ceil(CHECKSUM_STEP);
     bytes.take(count).fold(nonce, |sum, byte| sum.wrapping_add(u32::from(*byte)))
 }
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_journal_beyond_the_limit_is_not_buffered() {
+        let mut reader = JournalReader::new(20);
+        reader.feed(MAGIC);
+        reader.feed(&[0; 20]);
+        assert!(reader.finish().is_err());
+    }
+}

@@ -75,7 +75,7 @@ class RowTable {
         this.open(row);
       };
       return element("td", { class: column.extra && "extra", title: printable(shown) },
-        column.opens ? element("button", { type: "button", class: "link", tabindex, click: open }, shown)
+        column.opens ? element("button", { type: "button", class: "link", tabindex, click: open }, column.isProse ? prose(shown) : shown)
           : column.isState ? state(shown) : shown);
     };
     return element("tr", { "aria-rowindex": index + 2 }, this.#columns.map(cell));
@@ -107,7 +107,7 @@ function tableViews(groups) {
   const known = new Map(groups.flatMap((group) => group.history.map((each) => [each.archive, each])));
   const archives = report.archives.map((archive) => known.get(archive) ?? backup(archive));
   // The other findings of a set repeat those of its archives.
-  const isOfSet = (finding) => !finding.archive && finding.code.startsWith("audit/");
+  const isOfSet = (finding) => !finding.archive && finding.rank.is_of_audit;
   const ofSets = groups.flatMap((group) => group.findings.filter(isOfSet).map((finding) => ({ ...finding, name: group.title })));
   const layers = (row) => (row.archive.layers ?? []).map((layer) => layer.format).join(" → ");
   const rank = (row) => SEVERITIES.indexOf(row.severity);
@@ -134,7 +134,7 @@ function tableViews(groups) {
       more: (row) => [row.archive?.source, text(row.entry ?? ""), row.help].join(" "),
       columns: [
         { title: "Severity", width: "7.5rem", isState: true, text: (row) => row.severity, order: rank },
-        { title: "Finding", text: (row) => row.message, opens: true },
+        { title: "Finding", text: (row) => row.message, opens: true, isProse: true },
         { title: "Archive", width: "20rem", extra: true, text: (row) => row.name },
         { title: "Code", width: "14rem", extra: true, text: (row) => row.code },
       ],

@@ -52,7 +52,10 @@ function state(word, label = word) {
 
 /** An explanation, with commands between backticks as code. */
 function prose(text) {
-  return text.split("`").map((part, index) => (index % 2 ? element("code", {}, unbrokenOptions(part)) : unbrokenOptions(part)));
+  const parts = text.split("`");
+  // An unpaired backtick belongs to a name.
+  if (parts.length % 2 === 0) return unbrokenOptions(text);
+  return parts.map((part, index) => (index % 2 ? element("code", {}, unbrokenOptions(part)) : unbrokenOptions(part)));
 }
 
 /** Keeps each option such as `--allow-unknown` on one line. Browsers would break it after a hyphen. */
@@ -164,9 +167,8 @@ function seriesGroup(series, read) {
   const toRestore = series.to_restore.map(named);
   const row = (part, each, status = each?.verdict) => each && { ...each, part, status };
   // An archive can be intact although most of its data is missing.
-  const hasShrunk = series.findings.some((finding) => finding.code === "audit/newest-shrunk" && finding.severity === "error");
   const isIncomplete = named(series.newest)?.verdict === "pass" && series.lost_items?.some((loss) => loss.severe);
-  const newest = row("Newest", named(series.newest), hasShrunk ? "shrunk" : isIncomplete ? "incomplete" : undefined);
+  const newest = row("Newest", named(series.newest), series.has_shrunk ? "shrunk" : isIncomplete ? "incomplete" : undefined);
   const isFallback = toRestore.length > 0 && series.to_restore.at(-1) !== series.newest;
   return {
     title: `Series ${series.name}`,
@@ -191,30 +193,19 @@ function findingsOf({ archive, name, verdict }) {
   // The error ends with the next step, if there is one.
   const [message, ...steps] = (archive.error ?? "").split("; ");
   const help = steps.join("; ") || "check the path, the disk and the permissions";
-  const unread = { code: "", severity: verdict === "unreadable" ? "error" : "warning", message, why: "", help };
+  const unread = { code: "", severity: verdict === "unreadable" ? "error" : "warning", message, why: "", help, rank: { order: 0 } };
   const findings = message ? [unread] : (archive.findings ?? []);
-  // A truncated layer also truncates everything inside it.
-  const isTruncation = (finding) => finding.severity === "error" && finding.code.endsWith("/truncated");
-  const cause = findings.find((finding) => isTruncation(finding) && finding.entry === undefined);
-  const isSymptom = (finding) => cause && finding !== cause && (isTruncation(finding) || finding.code === "rules/none-fit");
-  return findings.map((finding) => ({ ...finding, archive, name, isSymptom: isSymptom(finding) }));
+  return findings.map((finding) => ({ ...finding, archive, name }));
 }
 
 const VERDICTS = ["not-ready", "fail", "unreadable", "undecided", "inconclusive", "ready", "pass"];
 const SEVERITIES = ["error", "warning", "info"];
-const FINDING_KINDS = ["damaged", "incomplete", "flawed", "unchecked", "late", "advice"];
 
-/**
- * Groups findings with the same explanation. The most severe come first. Among those, findings that also occur in inconclusive
- * archives come last, and the others are in the order of their kinds. A missing member comes before its consequences.
- */
+/** Groups findings with the same explanation, in the order of their ranks. */
 function groupFindings(findings) {
-  const groups = groupBy(findings.filter((finding) => !finding.isSymptom), (finding) => [finding.severity, finding.code, finding.why, finding.help].join("\n"));
-  const isInconclusive = (group) => group.findings.some((finding) => finding.archive?.verdict === "inconclusive");
-  const rank = (group) => 1000 * SEVERITIES.indexOf(group.severity) + 100 * Number(isInconclusive(group))
-    + 10 * FINDING_KINDS.indexOf(group.kind ?? "damaged") + 2 * Number(group.code !== "rule/missing")
-    + Number(group.rule !== undefined);
-  return [...groups.values()].map((same) => ({ ...same[0], findings: same })).sort((one, other) => rank(one) - rank(other));
+  const ranked = findings.filter((finding) => !finding.rank.is_symptom).sort((one, other) => one.rank.order - other.rank.order);
+  const groups = groupBy(ranked, (finding) => [finding.severity, finding.code, finding.why, finding.help].join("\n"));
+  return [...groups.values()].map((same) => ({ ...same[0], findings: same }));
 }
 
 /** The number of findings like those of a group that its archives have only counted. */
@@ -248,7 +239,7 @@ function findingList(findings) {
       finding.offset !== undefined && `byte ${finding.offset.toLocaleString("en")}`,
     ].filter(Boolean);
     return element("li", {},
-      element("span", {}, unbrokenOptions(finding.message)), archiveOf(finding),
+      element("span", {}, prose(finding.message)), archiveOf(finding),
       place.length > 0 && element("span", { class: "quiet small name" }, place.join(", ")));
   };
   const item = (group) => {
@@ -285,8 +276,8 @@ function stepList(steps) {
     return element("div", { class: "commands" }, box, button);
   };
   return element("ol", { class: "steps" }, steps.map((step) => element("li", {},
-    element("strong", {}, step.do),
-    step.warning && element("p", {}, state("warning"), ` ${step.warning}`),
+    element("strong", {}, prose(step.do)),
+    step.warning && element("p", {}, state("warning"), " ", prose(step.warning)),
     step.command && step.needs.length > 0 && element("p", { class: "quiet" }, "You need"),
     step.needs.length > 0 && element("ul", {}, step.needs.map((need) => element("li", {}, sentence(need)))),
     step.command && commands(step.command),
@@ -430,7 +421,7 @@ function lastCopies(group) {
   return ["The missing data was last in ", element("span", { class: "name" }, [...new Set(archives)].join(", ")), ". "];
 }
 
-/** What to do first: restore what is left, or follow the advice of the worst findings. */
+/** What to do first: follow the advice of the worst findings, or restore what is left. */
 function advice(allGroups) {
   // Series that do not count come last, so the other groups keep their positions.
   const groups = allGroups.filter((group) => !group.isUncounted);
@@ -439,7 +430,7 @@ function advice(allGroups) {
   const restoredTime = (group) => (group.isSeries ? Math.max : Math.min)(...timesOf(group.toRestore));
   const spare = groups.filter((group) => group.losses.length > 0 && timesOf(group.toRestore).length > 0).map((group) => element("li", {},
     element("strong", {}, `${group.title}: use `, element("span", { class: "name" }, group.toRestore.map((each) => each.name).filter(Boolean).join(", "))),
-    `The backups are from ${minute(restoredTime(group))}. This loses ${group.losses.join("; ")}. `,
+    prose(`The backups are from ${minute(restoredTime(group))}. This loses ${group.losses.join("; ")}. `),
     ...lastCopies(group),
     element("a", { href: `#steps-${groups.indexOf(group)}` }, "How to restore it")));
   const findings = groupFindings(groups.flatMap((group) => group.findings));
@@ -463,14 +454,14 @@ function advice(allGroups) {
     isGood && report.sets && groups.length === 1 &&
       element("p", {}, `The backups are from ${minute(Math.min(...timesOf(groups[0].parts)))}; they do not contain later changes. `,
         element("a", { href: "#steps-0" }, "How to restore them")),
-    isGood && report.not_checked && element("p", {}, report.not_checked.join(" ")),
+    isGood && report.not_checked && element("p", {}, prose(report.not_checked.join(" "))),
     isGood && warnings.length > 0 && element("p", {}, `${plural(warnings.flatMap((group) => group.findings).length, "warning")}, explained below.`),
-    spare.length > 0 && [element("h2", {}, "If you must restore now"), element("ul", { class: "steps" }, spare)],
     steps.length > 0 && [
-      element("h2", {}, spare.length > 0 ? "What to do next" : "What to do first"),
+      element("h2", {}, "What to do first"),
       element("ol", { class: "steps" }, steps),
       errors.length > steps.length && element("p", {}, `${plural(errors.length - steps.length, "other problem")} below.`),
     ],
+    spare.length > 0 && [element("h2", {}, "If you must restore now"), element("ul", { class: "steps" }, spare)],
   ];
 }
 

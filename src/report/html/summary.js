@@ -2,8 +2,7 @@
 
 /** The first error of a series or cluster, or else its first warning. */
 function firstProblem(group) {
-  const first = (severity) => group.findings.find((finding) => finding.severity === severity);
-  return first("error") ?? first("warning");
+  return groupFindings(group.findings).find((finding) => finding.severity !== "info");
 }
 
 /** Sorts by verdict, and puts groups with a warning before those without. Series that do not count come last. */

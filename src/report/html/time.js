@@ -19,7 +19,7 @@ function timeLine(group) {
   const margin = Math.max((last - first) * 0.03, HOUR / 2);
   const [from, to] = [first - margin, last + margin];
   const across = (time) => ((time - from) / (to - from)) * WIDTH;
-  const labels = ticks(from, to).filter(([time]) => across(time) > 0.03 * WIDTH && across(time) < 0.97 * WIDTH);
+  const labels = ticks(first - margin / 4, last + margin / 4);
 
   const bands = [
     { kind: "band", name: "newest set", parts: report.sets && !group.isSeries ? group.parts.filter((part) => part.status !== "stale") : [] },
@@ -89,13 +89,14 @@ function range(numbers) {
 
 /** Up to seven round times with their labels. */
 function ticks(from, to) {
-  const hours = [1, 3, 6, 12, 24, 48, 168, 336].map((count) => count * HOUR).find((step) => (to - from) / step <= 7);
+  // A label with a date and a time is long, so a short period gets only one.
+  if (to - from < 24 * HOUR) return [[(from + to) / 2, minute((from + to) / 2)]];
+  const hours = [24, 48, 168, 336].map((count) => count * HOUR).find((step) => (to - from) / step <= 7);
   if (hours) {
     const start = Math.ceil(from / hours) * hours;
     return Array.from({ length: Math.floor((to - start) / hours) + 1 }, (_, index) => {
       const time = start + index * hours;
-      const [day, clock] = new Date(time).toISOString().slice(0, 16).split("T");
-      return [time, hours < 24 * HOUR ? clock : day.slice(5)];
+      return [time, new Date(time).toISOString().slice(5, 10)];
     });
   }
   const start = new Date(from);

@@ -14,8 +14,9 @@ use veritar_history::{BackupTime, ChainLink, ItemKind, TimeSource};
 use veritar_rule::ARCHIVE_ONLY;
 use veritar_verify::{SizedPath, Verification};
 
+use crate::cause::deciding_finding;
 use crate::json::write_json_pretty;
-use crate::text::{deciding_finding, doubting_warning};
+use crate::text::doubting_warning;
 use crate::workflow_commands::listed_name;
 
 pub use text::{write_overview, write_shelf};

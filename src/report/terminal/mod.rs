@@ -27,6 +27,6 @@ pub(crate) fn write_short_report(out: &mut dyn TextWriter, outcome: &Verificatio
     } else if outcome.verdict == Verdict::Inconclusive && lacks_only_rules(outcome) {
         intact::write_unknown(out, outcome)
     } else {
-        write_problems(out, outcome)
+        problems::write_problems_and_verdict(out, outcome)
     }
 }

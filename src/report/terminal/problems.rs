@@ -1,4 +1,4 @@
-//! Writes the short report on an archive that does not pass: the cause, the place and the next step, once each.
+//! Writes the short report on an archive that does not pass: the cause, the place and the next step.
 //!
 //! ```text
 //! FAIL shop.tar.gz: 1 error
@@ -6,6 +6,7 @@
 //!       at byte 30000 of the gzip data, in member shop/db.sql
 //!      why …
 //!      fix …
+//! FAIL shop.tar.gz: …
 //! ```
 
 use std::io;
@@ -14,11 +15,11 @@ use veritar_core::code::{self, OnError, Severity};
 use veritar_core::{Finding, FindingCounts, counted, escaped, escaped_message, escaped_short, shell_quoted, to_u64};
 use veritar_verify::{Verdict, Verification};
 
-use crate::cause::{first_damage, follows_from};
-use crate::prose::TextWriter;
-use crate::text::{
-    DIMMED, NO_FIX, deciding_finding, doubting_warning, label, location, styled_verdict, write_location, write_message,
-};
+use crate::cause::{deciding_finding, ranked};
+use crate::findings::{NO_FIX, label, location, write_location, write_message};
+use crate::missing::write_missing_parts;
+use crate::prose::{TextOutput, TextWriter, columns};
+use crate::text::{DIMMED, doubting_warning, styled_verdict};
 use crate::vendor::write_vendor_check;
 
 /// The most findings that are shown for one archive.
@@ -27,28 +28,52 @@ const MAX_SHOWN: usize = 10;
 /// The most findings that are shown with the same code.
 const MAX_ALIKE: usize = 3;
 
+/// The rows that stay visible on a small terminal, if the verdict and the prompt follow.
+const VISIBLE_ROWS: usize = 18;
+
+/// Writes the problems, and ends with the verdict and its main cause. If the next step has scrolled away by then, it is
+/// repeated.
+pub(super) fn write_problems_and_verdict(out: &mut dyn TextWriter, outcome: &Verification) -> io::Result<()> {
+    let mut text = Vec::new();
+    write_problems(&mut TextOutput::new(&mut text, out.width()), outcome)?;
+    out.write_all(&text)?;
+    let Some(cause) = deciding_finding(outcome) else { return Ok(()) };
+
+    let width = out.width().unwrap_or(usize::MAX).max(1);
+    let rows: usize = String::from_utf8_lossy(&text).lines().map(|line| columns(line).div_ceil(width)).sum();
+    if rows > VISIBLE_ROWS && cause.fix() != NO_FIX {
+        out.prose("next: ", &escaped_message(&naming_archive(cause.fix(), &outcome.source)))?;
+    }
+    out.headline(&subject(outcome), &escaped_message(&cause.summary()))
+}
+
+fn subject(outcome: &Verification) -> String {
+    format!("{} {}: ", styled_verdict(outcome.verdict.into()), escaped(outcome.source.as_bytes()))
+}
+
 /// Writes the errors of an archive that does not pass.
 ///
 /// # Errors
 /// The output could not be written.
 pub fn write_problems(out: &mut dyn TextWriter, outcome: &Verification) -> io::Result<()> {
+    let (mut symptoms, mut findings) = (Vec::new(), Vec::new());
+    for (finding, rank) in ranked(outcome) {
+        if rank.is_symptom { symptoms.push(finding) } else { findings.push(finding) }
+    }
     // With `--fail-on warning`, the problems can be warnings.
-    let severity = deciding_finding(outcome).map_or(Severity::Error, |finding| finding.severity);
-    let cause = first_damage(outcome);
-    let is_symptom = |finding: &Finding| cause.is_some_and(|cause| follows_from(finding, cause, outcome));
-    let (symptoms, mut problems): (Vec<&Finding>, Vec<&Finding>) =
-        outcome.findings.iter().filter(|finding| finding.severity == severity).partition(|finding| is_symptom(finding));
+    let cause = deciding_finding(outcome);
+    let severity = cause.map_or(Severity::Error, |finding| finding.severity);
+    symptoms.retain(|finding| finding.severity == severity);
+    let (mut problems, milder): (Vec<&Finding>, Vec<&Finding>) =
+        findings.into_iter().partition(|finding| finding.severity == severity);
 
-    let is_cause = |finding: &Finding| cause.is_some_and(|cause| std::ptr::eq(cause, finding));
-    problems.sort_by_key(|finding| (!is_cause(finding), finding.precedence()));
-
-    let subject = format!("{} {}: ", styled_verdict(outcome.verdict.into()), escaped(outcome.source.as_bytes()));
     let relaxed = if outcome.relaxed.is_empty() { "" } else { "; settings relaxed the checks" };
     let result = match outcome.verdict {
         Verdict::Inconclusive => "the check could not be completed".to_owned(),
         _ => counted(outcome.count_findings(severity) - to_u64(symptoms.len()), severity.as_str()),
     };
-    out.headline(&subject, &format!("{result}{relaxed}"))?;
+    out.headline(&subject(outcome), &format!("{result}{relaxed}"))?;
+    write_missing_parts(out, &mut problems, outcome)?;
 
     let mut shown = select(&problems);
     shown.extend(outcome.findings.iter().filter(|finding| is_about_repair(finding) && finding.severity < severity));
@@ -60,16 +85,16 @@ pub fn write_problems(out: &mut dyn TextWriter, outcome: &Verification) -> io::R
     for finding in &shown {
         write_message(out, finding)?;
         let mut place = if has_useful_location(finding) { location(finding, outcome) } else { String::new() };
-        if is_cause(finding) {
+        if cause == Some(*finding) {
             add_affected_member(&mut place, finding, &symptoms);
         }
         write_location(out, &place)?;
         explanations.write_new(out, finding, &outcome.source)?;
     }
 
-    let is_shown = |finding: &Finding| shown.iter().any(|other| std::ptr::eq(*other, finding));
-    let hidden = outcome.findings.iter().filter(|finding| !is_shown(finding) && !is_symptom(finding));
-    write_hidden_counts(out, &hidden.collect::<Vec<_>>(), &outcome.contents.unlisted)?;
+    let mut hidden = [problems, milder].concat();
+    hidden.retain(|finding| !shown.iter().any(|other| std::ptr::eq(*other, *finding)));
+    write_hidden_counts(out, &hidden, &outcome.contents.unlisted)?;
     write_vendor_check(out, outcome)
 }
 
@@ -131,12 +156,15 @@ impl<'a> Explanations<'a> {
         for (name, text) in [("why", finding.why()), ("fix", finding.fix())] {
             if text != NO_FIX && !self.0.contains(&text) {
                 self.0.push(text);
-                let is_plain_path = !archive.starts_with('-') && shell_quoted(archive) == archive;
-                let text =
-                    if is_plain_path { text.replace(" ARCHIVE ", &format!(" {archive} ")) } else { text.to_owned() };
-                out.prose(&label(name), &escaped_message(&text))?;
+                out.prose(&label(name), &escaped_message(&naming_archive(text, archive)))?;
             }
         }
         Ok(())
     }
+}
+
+/// Puts the name of the archive into the commands of an explanation, unless it would need quotes.
+fn naming_archive(text: &str, archive: &str) -> String {
+    let is_plain_path = !archive.starts_with('-') && shell_quoted(archive) == archive;
+    if is_plain_path { text.replace(" ARCHIVE ", &format!(" {archive} ")) } else { text.to_owned() }
 }

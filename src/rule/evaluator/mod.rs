@@ -144,14 +144,12 @@ impl RuleEvaluator {
             .enumerate()
             .map(|(index, set)| candidates.needs_no_detection(index).then(|| Roots::new(set, limits)))
             .collect();
-        let has_own_entries =
-            sets.iter().any(|set| set.is_from_user() && set.entries().any(|(_, rule, _)| rule.is_own));
 
         let mut evaluator = Self {
             roots,
             parent: ParentDirectory::Unknown(Vec::new()),
             follows_parent: Vec::new(),
-            contents: has_own_entries.then(ContentIndex::default),
+            contents: ContentIndex::for_own_rules(sets),
             depth,
             limits: limits.clone(),
             matchers: PathMatchers::new(sets),

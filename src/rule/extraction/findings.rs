@@ -166,3 +166,15 @@ impl MemberTally {
 pub(super) fn location(entry: &Entry<'_>) -> Location {
     Location::at(Depth::default(), entry.offset).of_entry(entry.path)
 }
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn dropped_findings_are_counted() {
+        let findings = vec![Finding::new(&veritar_core::code::ENTRY_HARDLINK, Location::whole(), "first")];
+        let all = FindingGroup { topic: FindingTopic::Other, findings, dropped: 37 }.into_findings();
+        assert!(all[1].message.contains("37"), "{all:?}");
+    }
+}

@@ -39,7 +39,21 @@ pub(super) fn steps(set: ClusterRestore<'_>) -> Vec<Step> {
         step.needs.extend(assumption.clone());
         steps.push(step);
     }
+
+    // Without that UCP, the last step fails, so the user must know before anything is destroyed.
+    if set.ucp.is_none()
+        && set.dtr.is_some()
+        && let Some((_, earlier)) = steps.split_last_mut()
+        && let Some(first_change) = earlier.iter_mut().find(|step| !step.is_read_only)
+    {
+        let check = format!("stop here unless `curl -fk {}/_ping` succeeds and those users exist", ucp_url(set));
+        first_change.needs.insert(0, format!("{}; these backups do not restore it, so {check}", ucp_need(set)));
+    }
     steps
+}
+
+fn ucp_need(set: ClusterRestore<'_>) -> String {
+    format!("the UCP of the backup at {}, because no other has the users who own the repositories", ucp_url(set))
 }
 
 /// Returns the ID that the restored replica gets. It must be the one in the name of the volume with the images.
@@ -181,10 +195,7 @@ fn restore(dtr: &ArchiveRecord, set: ClusterRestore<'_>, storage: &Storage<'_>) 
         image.name
     );
 
-    let mut needs = vec![
-        image.need(),
-        format!("the UCP of the backup at {url}, because no other has the users who own the repositories"),
-    ];
+    let mut needs = vec![image.need(), ucp_need(set)];
     if set.is_ucp_port_assumed() && set.ucp_url().is_some() {
         needs.push(assumed("UCP at port 443"));
     }

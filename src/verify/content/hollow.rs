@@ -117,3 +117,17 @@ fn is_system_table(name: &str) -> bool {
     let name = name.strip_prefix("innodb_").unwrap_or(name);
     matches!(name, "column_stats" | "index_stats" | "table_stats") || name.starts_with("time_zone")
 }
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn too_many_tables_are_reported_as_a_skipped_check() {
+        let needed_tables = ["orders".to_owned()].into();
+        let mut findings = Vec::new();
+        let dumps = HollowDatabases { has_too_many_tables: true, needed_tables, ..HollowDatabases::default() };
+        dumps.report(&DatabaseList::default(), 2, Depth(0), &mut findings);
+        assert!(veritar_core::is_skipped_check(findings[0].code));
+    }
+}

@@ -457,8 +457,8 @@ impl ArchiveReader {
     /// Offers to [read the archive again](crate::second_pass). If that is worthwhile, returns the secrets for it.
     pub(crate) fn offer_second_pass(&mut self) -> Option<KnownSecrets> {
         // These decoders are much slower than hashing, so there is little to gain and much to repeat.
-        let is_slow = |format: &Format| matches!(format, Format::Xz | Format::Bzip2 | Format::Lzip | Format::Compress);
-        if self.kind != ContentKind::Tar || self.salvage || self.formats().iter().any(is_slow) {
+        let is_slow = self.formats().iter().any(|format| format.is_slow_to_decode());
+        if self.kind != ContentKind::Tar || self.salvage || is_slow {
             return None;
         }
         let secrets = self.given_secrets.take()?;

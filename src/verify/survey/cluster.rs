@@ -239,3 +239,14 @@ impl ClusterState {
         Ok((store.finish().map_err(|_| UnreadLog::Damaged)?, network))
     }
 }
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_log_beyond_the_limit_is_reported_as_a_skipped_check() {
+        let state = ClusterState { held_bytes: MAX_HELD_BYTES + 1, ..ClusterState::default() };
+        assert!(state.add_settings(&mut Facts::default()).is_err());
+    }
+}

@@ -89,7 +89,10 @@ fn a_draft_keeps_healthy_nights_silent_and_reports_a_stopped_job() {
         let mut audits = next_nights(seed, &first).map(|night| audit_of(&night, &tables));
         let is_false_alarm = |audit: &Audit| {
             let has_real_gaps = || next_nights(seed, &first).any(|night| night.has_overwritten_run);
-            let is_justified = || audit.verdict == Readiness::Ready && has_real_gaps();
+            let mut findings = audit.series.listed.iter().flat_map(|series| &series.findings);
+            let has_only_gaps =
+                findings.all(|it| it.severity == veritar::Severity::Info || it.code.id == "audit/missed-backups");
+            let is_justified = || audit.verdict == Readiness::Ready && has_only_gaps && has_real_gaps();
             !(is_silent(audit) || first.has_misleading_names || is_justified())
         };
         let noisy = audits.find(|audit| is_false_alarm(audit) || audit.series.listed.len() != tables.len());

@@ -1,11 +1,11 @@
 //! Checks the other direction: that no archive stays beyond the policy unless the user is told how to remove it.
 
-use veritar_backup::{ArchiveCondition, Inventory, JobSelection, KeepReason, Retention, plan_deletions};
+use veritar_backup::{Inventory, JobSelection, KeepReason, Retention, StoredFileState, plan_deletions};
 use veritar_history::document::SeriesId;
 
 /// Runs each printed command on a copy of the `inventory`, whose conditions must all be known.
 pub fn check_commands(inventory: &Inventory, series: &SeriesId, policy: &Retention) -> Result<(), String> {
-    assert!(inventory.archives.iter().all(|stored| stored.condition != ArchiveCondition::Unchecked));
+    assert!(inventory.archives.iter().all(|stored| stored.condition != StoredFileState::Unchecked));
     for (_, kept) in plan_deletions(inventory, series, policy, JobSelection::All).beyond_policy() {
         let Some(option) = &kept.option else { continue };
         let mut copy = inventory.clone();

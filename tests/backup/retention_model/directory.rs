@@ -6,7 +6,7 @@ use std::path::Path;
 
 use jiff::Timestamp;
 use veritar_backup::{
-    ArchiveCondition, EarlierBackups, Inventory, JobSelection, LevelEvidence, Retention, StoredArchive, StoredReceipts,
+    EarlierBackups, Inventory, JobSelection, LevelEvidence, Retention, StoredArchive, StoredFileState, StoredReceipts,
     join_job, join_series, plan_deletions, record_level,
 };
 use veritar_core::{Entry, EntryKind};
@@ -114,7 +114,7 @@ impl Directory {
     fn inventory(&self) -> Inventory {
         let stored = |receipt: &Receipt| StoredArchive {
             receipt: receipt.clone(),
-            condition: ArchiveCondition::Intact,
+            condition: StoredFileState::Intact,
             is_held: false,
         };
         let archives = self.history.receipts.iter().map(stored).collect();

@@ -7,7 +7,7 @@ use std::path::Path;
 use jiff::Timestamp;
 use serde_json::json;
 use veritar_backup::{
-    ArchiveCondition, EarlierArchives, Inventory, JobSelection, Opening, Retention, StoredArchive, StoredReceipts,
+    EarlierArchives, Inventory, JobSelection, Opening, Retention, StoredArchive, StoredFileState, StoredReceipts,
     compare_secrets, join_series, plan_deletions,
 };
 use veritar_core::{TableSize, TableSizes};
@@ -128,7 +128,7 @@ impl Site {
         let mut inventory = self.inventory();
         for (stored, archive) in inventory.archives.iter_mut().zip(&self.world.archives) {
             if !archive.is_moved {
-                stored.condition = if archive.is_rotten { ArchiveCondition::Damaged } else { ArchiveCondition::Intact };
+                stored.condition = if archive.is_rotten { StoredFileState::Damaged } else { StoredFileState::Intact };
             }
         }
         self.history.series().iter().try_for_each(|series| check_commands(&inventory, series, &self.policy))
@@ -191,7 +191,7 @@ impl Site {
         let mut inventory = self.inventory();
         inventory.archives.push(StoredArchive {
             receipt: next.clone(),
-            condition: ArchiveCondition::NotWritten,
+            condition: StoredFileState::NotWritten,
             is_held: false,
         });
         let series = inventory.series_of(&next.archive).unwrap();
@@ -232,7 +232,7 @@ impl Site {
         self.history.receipts.push(receipt.without_details());
 
         let mut inventory = self.inventory();
-        inventory.archives.last_mut().unwrap().condition = ArchiveCondition::Intact;
+        inventory.archives.last_mut().unwrap().condition = StoredFileState::Intact;
         let series = inventory.series_of(&name).unwrap();
         self.delete(inventory, &series)
     }
@@ -259,7 +259,7 @@ impl Site {
     fn inventory(&self) -> Inventory {
         let stored = |(receipt, archive): (&Receipt, &Archive)| StoredArchive {
             receipt: receipt.clone(),
-            condition: if archive.is_moved { ArchiveCondition::Missing } else { ArchiveCondition::Unchecked },
+            condition: if archive.is_moved { StoredFileState::Missing } else { StoredFileState::Unchecked },
             is_held: archive.is_held,
         };
         let archives = self.history.receipts.iter().zip(&self.world.archives).map(stored).collect();
@@ -277,7 +277,7 @@ impl Site {
             let position = self.position_of(&unchecked.archive);
             let is_damaged = self.world.archives[position].is_rotten && self.blindness != Blindness::Damage;
             inventory.archives[position].condition =
-                if is_damaged { ArchiveCondition::Damaged } else { ArchiveCondition::Intact };
+                if is_damaged { StoredFileState::Damaged } else { StoredFileState::Intact };
         };
 
         let mut deleted = Vec::new();

@@ -14,8 +14,8 @@
 //!
 //! The shell runs on a terminal with 80 columns, so the pages show what a user sees. Progress bars are left out.
 //!
-//! In output, `…` stands for anything within a line, or alone for any lines. Times and long hexadecimal numbers may
-//! differ.
+//! In output, `…` stands for anything within a line, or alone for any lines. Dates, times and long hexadecimal
+//! numbers may differ.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::fmt::Write as _;
@@ -205,7 +205,7 @@ fn stand_in(directory: &str) -> TempDir {
 
 /// Whether `output` is what a page shows.
 fn is_as_shown(output: &str, shown: &str) -> bool {
-    let time = Regex::new(r"20\d\d-\d\d-\d\d[T ]\d\d:\d\d(:\d\d)?").unwrap();
+    let time = Regex::new(r"20\d\d-\d\d-\d\d([T ]\d\d:\d\d(:\d\d)?)?").unwrap();
     let digest = Regex::new(r"\b[0-9a-f]{12,}\b").unwrap();
     let plain = |text: &str| digest.replace_all(&time.replace_all(text, "TIME"), "DIGEST").into_owned();
     let mut pattern = String::from(r"\A");

@@ -12,12 +12,12 @@ use veritar_testkit::mangled::random;
 use veritar_testkit::products::{self, databases, pack};
 use veritar_testkit::tarball::Tarball;
 use veritar_testkit::{encrypt, gzip};
-use veritar_verify::{Archive, Digests, Outcome, Verdict, verify, verify_inside};
+use veritar_verify::{Archive, Digests, Outcome, Request, Verdict, verify, verify_inside};
 
 fn verify_members(source: Box<dyn Source>, members: &[&str], threads: usize) -> Vec<Outcome> {
     let members: Vec<Vec<u8>> = members.iter().map(|member| member.as_bytes().to_vec()).collect();
     let archive = Archive::from_source("outer", source);
-    verify_inside(archive, &members, &options(threads), &mut secrets())
+    verify_inside(archive, Request::default(), &members, &options(threads), &mut secrets())
         .unwrap()
         .into_iter()
         .map(veritar_verify::Verification::into_outcome)

@@ -338,3 +338,34 @@ fn names_in_old_character_sets_are_decoded() {
     shell.write("x.zip", &zip(&[Member::new(b"\x8F\x90\x88", b"text", STORED, false)]));
     assert!(shell.ok("veritar list --charset cp866 x.zip").contains("ПРИ"));
 }
+
+#[test]
+fn a_walk_ends_where_its_sink_stops_it() {
+    use std::ops::ControlFlow;
+
+    use veritar_archive::{MemberAction, Sink, WalkOptions, ZipPasswords, walk_zip};
+
+    struct Stopping(MemberAction, Vec<&'static str>);
+    impl Sink for Stopping {
+        fn entry(&mut self, _: &veritar::Entry<'_>) -> MemberAction {
+            self.1.push("entry");
+            self.0
+        }
+        fn end(&mut self, _: bool) -> ControlFlow<()> {
+            self.1.push("end");
+            ControlFlow::Break(())
+        }
+    }
+    if !program("zip") {
+        return;
+    }
+    let zip = Shell::new("seq 9 | tee a b; zip a.zip a b").read("a.zip");
+    for (action, calls) in [(MemberAction::Stop, "entry"), (MemberAction::Read, "entry end")] {
+        let mut layer: Box<dyn veritar_envelope::Layer> = Box::new(whole(&zip));
+        let options =
+            WalkOptions { limits: &veritar::Limits::default(), depth: veritar_core::Depth(0), salvage: false };
+        let mut sink = Stopping(action, Vec::new());
+        assert!(walk_zip(&mut layer, options, 1, &mut ZipPasswords::default(), &mut sink).unwrap().is_stopped);
+        assert_eq!(sink.1.join(" "), calls);
+    }
+}

@@ -237,11 +237,13 @@ fn folders_are_judged_like_their_archives() {
 fn dumps_must_have_all_rows() {
     let Some(server) = Server::start() else { return };
     server.shell("psql -q -c 'create table empty (number int)'");
-    for option in sampled(2, ["", "--inserts", "--rows-per-insert=7", "--data-only"]) {
+    for option in sampled(2, ["--data-only", "--inserts", "--rows-per-insert=7", ""]) {
         server.shell(&format!("pg_dump -F tar {option} > dump.tar"));
         let expected: &[&str] = if option == "--data-only" { &["dump/no-definitions"] } else { &[] };
         assert_eq!(problems(&server.verify("dump.tar")), expected, "{option}");
     }
+    server.shell("pg_dump -F tar --table empty > dump.tar");
+    assert_eq!(problems(&server.verify("dump.tar")), ["dump/no-rows"]);
     for option in ["", "--inserts"] {
         server.shell(&format!("pg_dump -F tar {option} > dump.tar; rm -rf dump; mkdir dump; tar xf dump.tar -C dump"));
         let names = server.try_shell("tar tf dump.tar").stdout;
@@ -439,6 +441,9 @@ fn stopped_servers_need_all_their_folders() {
     assert_eq!(check(&|members| without(members, "pg_wal/"), None), ["postgres/wal-missing"]);
     assert_eq!(check(&|members| without(members, "pg_wal/"), Some(("pg_wal", "/srv/wal"))), ["postgres/wal-missing"]);
     assert_eq!(check(&|members| rename(members, "pg_wal/", "srv/wal/"), Some(("pg_wal", "/srv/wal"))), [""; 0]);
+    // State 6 means "in production".
+    let running = databases::control_file(6, databases::CONTROL_LAYOUTS[0]);
+    assert!(check(&|members| put(members, "global/pg_control", &running), None).contains(&"postgres/undecided"));
     // No package has version 19 yet, so that this is after its headers.
     for layout in databases::CONTROL_LAYOUTS {
         let with_control = |members: &mut Vec<Member>| {
@@ -613,5 +618,16 @@ fn control_files_in_a_packed_base_archive_are_checked() {
         let outcome = support::members::verify(&members);
         let is_reported = |finding: &veritar::Finding| finding.code == &veritar_core::code::POSTGRES_CONTROL;
         assert!(outcome.findings.iter().any(is_reported), "{name}: {:#?}", outcome.findings);
+    }
+}
+
+/// PostgreSQL refuses a data directory that other users can read.
+#[test]
+fn the_mode_of_the_data_directory_is_checked() {
+    let shell = support::shell::Shell::new("mkdir data");
+    shell.write("files.tar", &pack(&databases::stopped_postgres()));
+    for (mode, is_refused) in [(700, false), (755, true)] {
+        let report = shell.ok(&format!("tar -C data -xf files.tar; chmod {mode} data; tar -c data | veritar verify -"));
+        assert_eq!(report.contains("postgres/folder-mode"), is_refused, "{report}");
     }
 }

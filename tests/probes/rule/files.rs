@@ -777,7 +777,7 @@ fn dtr_without_its_first_property_or_with_two_versions_fails() {
     let evaluation = auto(&without(dtr(), "/properties/0"));
     assert_eq!(selected_id(&evaluation), "dtr-2.9");
     let [finding, gap] = errors_in(&evaluation)[..] else { panic!("{evaluation:#?}") };
-    assert_eq!(finding.message, "*/rethink/properties/0 is missing");
+    assert_eq!(finding.message, "the first row of the settings (*/rethink/properties/0) is missing");
     assert_eq!((gap.code, gap.rule.as_deref()), (&code::RULE_GAP, Some("dtr-2.9#numbers")));
 
     let mut two = dtr();
@@ -805,7 +805,7 @@ fn images_without_a_blob_or_with_a_short_link_fail() {
     let mut by_id = without(images(), "/data");
     by_id.push(file("x/docker/registry/v2/blobs/id/1a/1a2b/data", 12));
     // Another registry does not replace the blobs.
-    let missing = "docker/registry/v2/blobs/sha256/*/*/data is missing";
+    let missing = "every blob (docker/registry/v2/blobs/sha256/*/*/data) is missing";
     assert_eq!(above_info(&auto(&by_id)), [("rule/missing", Severity::Error, missing, Some("dtr-images#blobs"))]);
     let nested: Vec<Member> = images()
         .into_iter()

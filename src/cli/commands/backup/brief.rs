@@ -1,4 +1,4 @@
-//! Prints the short result of a backup that a terminal shows without `--verbose`. The verdict appears once.
+//! Prints the short result of a backup that a terminal shows without `--verbose`.
 
 use std::io;
 
@@ -7,9 +7,11 @@ use veritar_backup::{BackupError, BackupResult, CommandError, CommandFailure, Pu
 use veritar_core::code::Severity;
 use veritar_core::{counted, escaped_message, escaped_path, human_bytes};
 use veritar_history::document::{Receipt, VerifiedBytes};
-use veritar_report::{ArchiveReport, TextOutput, TextWriter, row_label, styled_verdict, write_row, write_text};
+use veritar_report::{
+    ArchiveReport, TextOutput, TextWriter, row_label, styled_verdict, write_problems, write_row, write_text,
+};
 use veritar_rule::ARCHIVE_ONLY;
-use veritar_verify::Verification;
+use veritar_verify::{Verdict, Verification};
 
 use super::show::{failed_file_label, is_receipt, overall, summary};
 
@@ -111,7 +113,11 @@ fn write_failure(out: &mut dyn TextWriter, result: &BackupResult, last_message: 
             if let Some(kept) = result.failed_file.as_ref().filter(|path| !is_receipt(path)) {
                 outcome.source = escaped_path(kept).to_string();
             }
-            write_text(out, &[ArchiveReport::Outcome(Box::new(outcome))], false)?;
+            if outcome.verdict == Verdict::Fail {
+                write_problems(out, &outcome)?;
+            } else {
+                write_text(out, &[ArchiveReport::Outcome(Box::new(outcome))], false)?;
+            }
             writeln!(out, "The archive was not published.")?;
         }
         // After an error such as a failed command, the findings only say that the archive is incomplete.

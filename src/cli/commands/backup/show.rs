@@ -8,7 +8,10 @@ use std::path::Path;
 use veritar_backup::{BackupError, BackupOptions, BackupResult, Expired, PlannedStep, Preview, Target};
 use veritar_core::{escaped_message, escaped_path, human_bytes, human_duration};
 use veritar_history::document::{Overall, VerifiedBytes};
-use veritar_report::{ArchiveReport, TextOutput, TextWriter, styled_verdict, write_json_pretty, write_row, write_text};
+use veritar_report::{
+    ArchiveReport, TextOutput, TextWriter, deciding_finding, styled_verdict, write_json_pretty, write_row, write_text,
+    write_text_without_verdict,
+};
 use veritar_verify::Verdict;
 
 use super::args::CommonArgs;
@@ -108,7 +111,11 @@ fn write_details(out: &mut dyn TextWriter, result: &BackupResult, verbose: bool)
     let is_stopped = result.published.is_none() && result.errors.iter().any(BackupError::is_stopped);
     if !is_stopped && let Some(outcome) = &result.outcome {
         writeln!(out)?;
-        write_text(out, &[ArchiveReport::Outcome(Box::new(outcome.clone()))], verbose)?;
+        if outcome.verdict == Verdict::Pass {
+            write_text_without_verdict(out, outcome, verbose)?;
+        } else {
+            write_text(out, &[ArchiveReport::Outcome(Box::new(outcome.clone()))], verbose)?;
+        }
         writeln!(out)?;
     }
     Ok(())
@@ -160,8 +167,7 @@ pub(super) fn reason(result: &BackupResult) -> String {
     if let Some(error) = result.errors.first() {
         return error.to_string();
     }
-    let findings = result.outcome.iter().flat_map(|outcome| &outcome.findings);
-    let worst = findings.min_by_key(|finding| std::cmp::Reverse(finding.severity));
+    let worst = result.outcome.as_deref().and_then(deciding_finding);
     format!("verification did not pass{}", worst.map(|finding| format!(": {}", finding.message)).unwrap_or_default())
 }
 

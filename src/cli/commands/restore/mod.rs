@@ -221,6 +221,16 @@ fn new_plan(args: &RestoreArgs) -> Result<ControlFlow<Exit, Plan>, CliError> {
     };
 
     output::print_report(|out| describe(out, set, &records, &plan));
+    if restore.has(PartKind::Swarm) && !shell::has_command("systemctl") {
+        let problem = "the steps for Swarm stop and start Docker with `systemctl`, which this machine does not have";
+        if args.yes {
+            output::print_error(&format!("{problem}; adapt the steps that `{} --verbose` prints", audit_command(args)));
+            return Ok(ControlFlow::Break(Exit::Fail));
+        }
+        output::print_warning(&format!(
+            "{problem}; adapt those steps, run them in another terminal, and skip them here"
+        ));
+    }
     if host == Host::InOtherSwarm {
         output::print_warning(
             "nothing shows that the backup was made in the Swarm of this machine; in another Swarm, UCP gets new \

@@ -35,6 +35,12 @@ pub(super) fn command(script: &str, directory: &Path, limits: &[String]) -> Comm
     bash
 }
 
+/// Whether a step can run the program or shell function `name`.
+pub(super) fn has_command(name: &str) -> bool {
+    let lookup = Command::new("bash").args(["-c", r#"command -v "$0""#, name]).output();
+    lookup.is_ok_and(|output| output.status.success())
+}
+
 /// Returns a shell function that makes `veritar` in a step run this executable. Adding its directory to `PATH` instead
 /// could make the step run other programs from there.
 fn veritar_function() -> String {

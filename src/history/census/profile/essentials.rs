@@ -177,7 +177,8 @@ impl Essentials {
             Some(rest) => format!("{new}{rest}"),
             None => path,
         };
-        let [old_hash, new_hash] = [old, new].map(|directory| HashedPath::of(directory.as_bytes()));
+        let old_hash = HashedPath::of(old.as_bytes());
+        let new_hash = HashedPath::of(new.as_bytes());
         for (hashed, mut file) in std::mem::take(&mut self.files) {
             file.path = file.path.map(|path| renamed(path, old, new));
             self.files.insert(HashedPath(renamed(hashed.0, &old_hash.0, &new_hash.0)), file);

@@ -240,10 +240,42 @@ fn an_incomplete_cluster_is_dated_by_its_oldest_part() {
     assert_eq!(output.status.code(), Some(1), "{}", String::from_utf8_lossy(&output.stderr));
 
     let checks = r#"addEventListener("load", async () => {
-      const advice = one(".steps").textContent;
+      const advice = one("ul.steps").textContent;
+      check(one('#summary h2').textContent === "What to do first", "the cause is not first");
       check(advice.includes("The backups are from 2026-11-20 11:04"), advice);
       await finish();
     });"#;
     let found = problems(&folder.path().join("page.html"), checks);
+    assert!(found.is_empty(), "{found:#?}");
+}
+
+#[test]
+#[ignore = "nightly: starts a browser, and verifies every bad archive of the corpus"]
+fn the_page_and_the_terminal_lead_with_the_same_cause() {
+    if !program("chromium") || !program("script") {
+        return;
+    }
+    let shell = Shell::new(&format!(
+        "cp -r '{0}/bad' .; rm bad/*.expect; install -m 600 '{0}/passphrase' .",
+        corpus().display()
+    ));
+    let command =
+        "stty cols 9999; veritar verify bad/* --passphrase-file passphrase --report html=page.html < /dev/null";
+    let (_, screen, _) = shell.run(&format!("NO_COLOR=1 TERM=dumb script --quiet --command '{command}' /dev/null"));
+    let failure = regex::Regex::new(r"(?m)^FAIL (bad/\S+): .*\nerror\[(.*?)\]").unwrap();
+    let causes: Vec<Value> = failure.captures_iter(&screen).map(|found| json!([found[1], found[2]])).collect();
+    assert!(causes.len() > 100, "{screen}");
+
+    let checks = format!(
+        r#"addEventListener("load", async () => {{
+          for (const [source, cause] of {}) {{
+            openArchive(backup(report.archives.find((archive) => archive.source === source)));
+            check(one("dialog .findings code").textContent === cause, source);
+          }}
+          await finish();
+        }});"#,
+        json!(causes)
+    );
+    let found = problems(Path::new(&shell.ok("printf %s $PWD/page.html")), &checks);
     assert!(found.is_empty(), "{found:#?}");
 }

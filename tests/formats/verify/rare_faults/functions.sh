@@ -28,3 +28,15 @@ changed() {
 bytes() {
     printf "$(sed 's/ //g; s/../\\x&/g' <<<"$*")"
 }
+
+# Usage: probed EXIT TEXT PROBE FILE [SETTINGS]
+probed() {
+    printf "schema = 1\nid = 'site'\n[[entry]]\npath = '%s'\nprobe = { kind = '%s' %s }\n" "$4" "$3" "${5:-}" > site.toml
+    tar -cf probed.tar "$4" site.toml
+    says "$1" "$2" verify probed.tar --rules site.toml
+}
+
+# Usage: offset_of FILE PATTERN
+offset_of() {
+    LC_ALL=C grep -aobP "$2" "$1" | cut -d: -f1 | sed -n 1p
+}

@@ -58,3 +58,28 @@ says 1 'malformed SKESK' verify bad.gpg "${passphrase[@]}"
 # A signature is announced, but has been cut off.
 (bytes c4 0d 03 00 08 01 0102030405060708 01 cb ff 00002806 62 00 00000000; cat a.tar) > bad.gpg
 says 1 'missing after the content' verify bad.gpg
+
+(bytes c3 04 04 09 00 08 d2 60 02 09 02 06; zeros 5) > bad.gpg
+says 1 'truncated' verify bad.gpg "${passphrase[@]}"
+bytes c4 0d 03 00 08 01 0102030405060708 01 > bad.gpg
+says 1 'truncated before any content' verify bad.gpg
+
+age -e -a -i key a.tar | sed '2{N;s/\n//}' | refused_age 'empty or too long'
+sed '4s/^--- ..../--- /' a.age | refused_age 'nor a valid end of the header'
+
+(head -c -24 a.xz; with_crc 00 02 01010101 0000; tail -c 12 a.xz) > bad.tar.xz
+says 1 'index lists 2 blocks' verify bad.tar.xz; refuses xz -t bad.tar.xz
+
+changed a.zst 6 '\x0f'
+says 1 'invalid block header' verify bad.zst; refuses zstd -t bad.zst
+
+# Usage: lz4_header HEX
+# The checksum of a header is the second byte of the hash that ends a frame with that content.
+lz4_header() { bytes 04224d18 "$@"; bytes "$@" | lz4 | tail -c 3 | head -c 1; }
+(lz4_header 66 40; tail -c +16 a.lz4) > bad.lz4
+says 3 'reserved bits' verify bad.lz4; refuses lz4 -t bad.lz4
+(lz4_header 65 40 01020304; tail -c +16 a.lz4) > bad.lz4
+says 3 'needs a dictionary' verify bad.lz4
+
+sha256sum a a.tar > sums.tar
+says 1 'list of checksums' verify sums.tar

@@ -27,3 +27,10 @@ mkdir backups
 veritar backup command --name a --to backups --unencrypted -- cat a.tar > log 2>&1
 sed -i 's/"created":/"unknown":/' backups/*.json
 says 3 'no valid receipt' prune backups --keep-last 1
+
+truncate -s 1M holes; echo end >> holes; sha256sum holes a > SHA256SUMS; tar -Scf sparse.tar holes a SHA256SUMS
+says 0 'sparse files are only hashed' verify sparse.tar --hash none
+
+printf "[[entry]]\npath = '.'\n" > site.toml
+says 2 'the pattern is empty' verify a.tar --rules site.toml
+says 2 'it is empty' audit backups --group a=/

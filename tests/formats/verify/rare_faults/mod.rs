@@ -31,10 +31,35 @@ fn layers() {
 
 #[test]
 fn members() {
-    run_table("members", &["sqlite3", "openssl"]);
+    run_table("members", &[]);
 }
 
 #[test]
 fn limits_and_records() {
     run_table("limits", &["par2"]);
+}
+
+#[test]
+fn sqlite() {
+    run_table("sqlite", &["sqlite3"]);
+}
+
+#[test]
+fn postgres() {
+    run_table("postgres", &[]);
+}
+
+#[test]
+fn keys() {
+    run_table("keys", &["openssl"]);
+}
+
+#[test]
+fn backups() {
+    run_table("backups", &[]);
+}
+
+#[test]
+fn audits() {
+    run_table("audits", &[]);
 }

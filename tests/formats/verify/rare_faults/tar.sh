@@ -47,3 +47,37 @@ says 3 path-bytes verify bad.cpio --limit path-bytes=20
 true | cpio_archive; truncate -s 512 bad.cpio
 cat bad.cpio <(gzip < bad.cpio) | gzip > parts.cpio.gz
 says 3 'further gzip part was not read' verify parts.cpio.gz --limit layers=1
+
+cpio_member b 0100644 data | cpio_archive; mv bad.cpio good.cpio
+changed good.cpio 100 120777; put bad.cpio 147 7
+says 1 'name or link target is impossible' verify bad.cpio
+changed good.cpio 82 x
+says 1 'no header follows a' list --salvage bad.cpio
+head -c 162 good.cpio > bad.cpio
+says 1 'truncated inside b: it has 2 of 4 bytes' verify bad.cpio
+
+(member L 'one\0'; member x '10 path=b\n') | archive
+says 1 'a pax header and a GNU long name' verify bad.tar
+
+member L 'one\0' 100 x | archive
+says 1 tar/number verify bad.tar
+
+sparse='22 GNU.sparse.major=1\n22 GNU.sparse.minor=0\n25 GNU.sparse.realsize=0\n'
+(member x "$sparse"; member 5 '' 0 d/) | archive
+says 1 'the member is not a file' verify bad.tar
+
+# The map follows the pax header, its records and the header of the file.
+truncate -s 1M holes; echo end >> holes; tar --format=posix -Scf holes.tar holes
+changed holes.tar 2000 x
+says 0 tar/padding verify --verbose bad.tar
+
+for part in 1 2; do gzip -n < holes.tar | head -c 20 > part$part; done
+says 1 'both part1 and part2 begin as gzip' list part1 --volumes part2
+
+member 1 '' 0 link | archive
+says 1 'hard link without a target' verify bad.tar; refuses tar -xf bad.tar
+
+# The first volume ends between the headers of the second file.
+mkdir t; truncate -s 6656 t/a; truncate -s 9000 t/{b,c,d}
+tar -cM -L 10 --format=posix -F 'echo v$TAR_VOLUME >&$TAR_FD' -f v1 -C t a b c d
+if ! tar -tM $(printf -- '-f %s ' v?) > log 2>&1 < /dev/null; then says 0 volume/stale-header list v?; fi

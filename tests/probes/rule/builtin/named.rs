@@ -120,7 +120,7 @@ fn a_file_that_extends_the_base_needs_the_key_and_both_stores() {
     let shell = with_corpus();
     shell.write("site.toml", b"extends = 'ucp'");
     shell.ok("veritar verify --rules site.toml corpus/good/ucp-2.2.tar.gz corpus/good/ucp-mke-3.4.5.tar");
-    let missing = ["key.pem is missing", "etcd.backup.db is missing", "auth-store.tar.gz is missing"];
+    let missing = ["key.pem is missing", "etcd.backup.db) is missing", "auth-store.tar.gz) is missing"];
     let report = shell.fails("veritar verify --rules site.toml corpus/bad/ucp-3.0.2-crashed.tar.gz", 1, &[]);
     assert!(missing.iter().all(|message| report.contains(message)), "{report}");
 }

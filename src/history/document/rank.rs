@@ -1,0 +1,103 @@
+//! Decides in which order people read the findings of an archive, so that all reports lead with the same cause.
+//!
+//! A truncated `backup.tar.gz` has a truncated gzip stream. As a result, the tar inside is truncated too, and no rule
+//! set recognises it. The first of these errors is the *cause*, and the other two are its *symptoms*.
+
+use serde::Serialize;
+use veritar_core::Area;
+use veritar_core::code::{self, OnError, Severity};
+
+use super::{Finding, Layer};
+
+/// The place of a finding in a report for people.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize)]
+pub struct Rank {
+    /// The lowest number comes first. The numbers of different archives are comparable.
+    pub order: u16,
+    /// Whether the finding only follows from another one.
+    pub is_symptom: bool,
+    /// Whether an audit has raised the finding, and not the verification of an archive.
+    pub is_of_audit: bool,
+}
+
+impl Rank {
+    /// Returns the rank of each finding of an archive with these `layers`.
+    #[must_use]
+    pub fn of_all(findings: &[Finding], layers: &[Layer]) -> Vec<Self> {
+        let cause = first_damage(findings);
+        let mut ranks = Vec::new();
+        for finding in findings {
+            let mut rank = Self::of(finding);
+            match cause {
+                Some(cause) if std::ptr::eq(cause, finding) => rank.order = 0,
+                Some(cause) => rank.is_symptom = follows_from(finding, cause, layers),
+                None => {}
+            }
+            ranks.push(rank);
+        }
+        ranks
+    }
+
+    /// Returns the rank of a finding that stands alone, such as one about a series.
+    #[must_use]
+    pub fn of(finding: &Finding) -> Self {
+        let is_of_audit = Area::of(finding.known_code()) == Area::Audit;
+        Self { order: order(finding), is_symptom: false, is_of_audit }
+    }
+}
+
+impl super::ArchiveRecord {
+    /// Gives each finding its rank, which the HTML page needs.
+    pub fn rank_findings(&mut self) {
+        let ranks = Rank::of_all(&self.findings, &self.layers);
+        for (finding, rank) in self.findings.iter_mut().zip(ranks) {
+            finding.rank = Some(rank);
+        }
+    }
+}
+
+/// With the same precedence, the findings of rules come last. The number 0 is left for the cause.
+fn order(finding: &Finding) -> u16 {
+    1 + 2 * finding.precedence().position() + u16::from(finding.rule.is_some())
+}
+
+/// Returns the damage that best explains why the archive fails, or `None` if its layers and container are intact.
+fn first_damage(findings: &[Finding]) -> Option<&Finding> {
+    let mut damage = findings.iter().filter(|finding| is_damage(finding));
+    // The findings are sorted by layer, so the first one is the outermost.
+    damage.clone().find(|finding| is_mangled_archive(finding)).or_else(|| damage.next())
+}
+
+fn follows_from(finding: &Finding, cause: &Finding, layers: &[Layer]) -> bool {
+    // A finding about the file as a whole, such as a comparison with its recorded digest, is evidence of its own.
+    if Area::of(finding.known_code()) == Area::Source {
+        return false;
+    }
+    let is_in_same_member = cause.entry.is_some() && finding.entry == cause.entry;
+    is_mangled_archive(cause)
+        || is_inside_damaged_layer(finding, cause, layers)
+        || is_in_same_member
+        || finding.code == code::RULES_NONE.id
+}
+
+fn is_inside_damaged_layer(finding: &Finding, cause: &Finding, layers: &[Layer]) -> bool {
+    let damaged = cause.layer.unwrap_or(0);
+    if layers.get(usize::from(damaged)).is_none_or(|layer| layer.integrity.as_deref() != Some("failed")) {
+        return false;
+    }
+    match finding.layer {
+        Some(layer) => layer > damaged,
+        None => !Area::of(finding.known_code()).is_about_layer_or_container(),
+    }
+}
+
+fn is_damage(finding: &Finding) -> bool {
+    finding.severity == Severity::Error
+        && finding.known_code().on_error == OnError::Fail
+        && Area::of(finding.known_code()).is_about_layer_or_container()
+}
+
+/// Whether the finding says that the archive itself was mangled, and not just one of its members.
+fn is_mangled_archive(finding: &Finding) -> bool {
+    Area::of(finding.known_code()) == Area::Mangled && finding.entry.is_none()
+}

@@ -1,0 +1,50 @@
+//! Finds the member that a user probably meant with a pattern such as `key.pem`, which only matches at the top.
+
+use std::collections::{HashMap, HashSet};
+
+use veritar_core::base_name;
+
+use crate::pattern::Pattern;
+
+/// Each pattern with wildcards is tried on every member until it has matched. Further ones get no suggestion.
+const MAX_WILDCARD_PATTERNS: usize = 8;
+
+/// The first path that ends in each pattern.
+#[derive(Default)]
+pub(crate) struct DeeperMatches {
+    /// The unmatched patterns without wildcards, and their last components.
+    literals: HashSet<Vec<u8>>,
+    names: HashSet<Vec<u8>>,
+    wildcards: Vec<Pattern>,
+    found: HashMap<Vec<u8>, Vec<u8>>,
+}
+
+impl DeeperMatches {
+    pub(crate) fn watch(&mut self, pattern: &Pattern) {
+        let text = &pattern.text;
+        if !text.contains(['*', '?', '[', '{']) {
+            self.literals.insert(text.as_bytes().to_vec());
+            self.names.insert(base_name(text.as_bytes()).to_vec());
+        } else if !text.contains('/') && self.wildcards.len() < MAX_WILDCARD_PATTERNS {
+            self.wildcards.push(pattern.clone());
+        }
+    }
+
+    pub(crate) fn add(&mut self, path: &[u8]) {
+        let name = base_name(path);
+        for pattern in self.wildcards.extract_if(.., |pattern| name != path && pattern.matches_name(name)) {
+            self.found.insert(pattern.text.into_bytes(), path.to_vec());
+        }
+        if self.names.contains(name) {
+            for (slash, _) in path.iter().enumerate().filter(|(_, byte)| **byte == b'/') {
+                if let Some(text) = path.get(slash + 1..).and_then(|rest| self.literals.take(rest)) {
+                    self.found.insert(text, path.to_vec());
+                }
+            }
+        }
+    }
+
+    pub(crate) fn of(&self, pattern: &Pattern) -> Option<&[u8]> {
+        self.found.get(pattern.text.as_bytes()).map(Vec::as_slice)
+    }
+}
