@@ -107,7 +107,8 @@ fn no_result_is_reused_if_the_server_does_not_say_when_a_file_changes() {
     let served = Arc::clone(&content);
     let server = support::http::StandIn::start(move |_| (200, served.lock().unwrap().clone()));
     let audit = format!("veritar audit {}/shop.sql --results results", server.url);
-    shell.ok(&audit);
+    // Without a time, the audit is undecided, but the dump passes.
+    assert!(shell.fails(&audit, 3, &[]).contains("intact"));
     *content.lock().unwrap() = dump.replace("bread", "br\0ad");
     shell.fails(&audit, 1, &[]);
 }
