@@ -62,7 +62,7 @@ pub(crate) fn decay_warning(record: &ArchiveRecord, reason: &str) -> veritar_cor
     warning.with_severity(Severity::Warning)
 }
 
-/// What a restore loses, and sentences about the choice of its archives.
+/// Describes the data that a restore loses. Each remark is a sentence that explains the choice of archives.
 pub(crate) struct RestoreLoss {
     pub(crate) lost: String,
     pub(crate) remarks: Vec<String>,

@@ -99,7 +99,7 @@ impl RuleKind {
 #[derive(Debug, Clone)]
 pub(crate) struct EntryRule {
     pub(crate) paths: Vec<Pattern>,
-    /// What the patterns stand for, as the subject of "is missing".
+    /// The name that findings give to the matching members, as in "the table of tags is missing".
     pub(crate) title: Option<String>,
     pub(crate) count: Bounds,
     /// The allowed kinds. An empty list allows every kind.

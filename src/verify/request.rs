@@ -5,7 +5,7 @@ use std::sync::Arc;
 use crate::search::Exclusions;
 use crate::survey::SurveyRequest;
 
-/// What a command asks of one verification. Unlike [`VerifyOptions`](crate::VerifyOptions), it may get new fields.
+/// The internal settings of a verification. Unlike [`VerifyOptions`](crate::VerifyOptions), it may get new fields.
 #[derive(Clone, Default)]
 pub struct Request {
     /// The information to collect in addition to the verdict.
