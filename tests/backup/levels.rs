@@ -381,12 +381,13 @@ fn increments_are_published_despite_strict_options() {
 
 #[test]
 fn a_held_increment_keeps_its_chain_even_without_a_receipt() {
-    for mishap in ["truncate -s 100", "rm"] {
+    let rename = "for file in b/$held*; do mv $file b/case-${file#b/}; done; sed -i 2s/^/case-/ chain";
+    for mishap in ["truncate -s 100 $receipt", "rm $receipt", rename] {
         let shell = Shell::new(&format!(
             "mkdir b site out; back_up() {{ veritar backup command --name site --to b --unencrypted -- tar -g state -c site; }}
             seq 99 > site/old; sleep 0.02; back_up; seq 98 > site/new; back_up
             ls b | grep -v json > chain; cp -r site expected; rm state; back_up
-            held=$(tail -1 chain); veritar series b --hold $held=audit; {mishap} b/$held.manifest.json"
+            held=$(tail -1 chain); veritar series b --hold $held=audit; receipt=b/$held.manifest.json; {mishap}"
         ));
         let (_, listing, _) = shell.run("veritar prune b --keep-last 1 2>&1");
         assert!(listing.contains("is on hold, but has no valid receipt"), "{listing}");

@@ -31,6 +31,8 @@ fn files_of_other_users_do_not_block_a_run() {
         }
     }
 
+    fs::write(target.path().join("other.hold"), "").unwrap();
+
     as_nobody(|| {
         // The receipt of the newest archive cannot be read, so d is the newest one.
         let folder = TargetDirectory::lock(target.path()).unwrap();
@@ -50,7 +52,10 @@ fn files_of_other_users_do_not_block_a_run() {
         );
     });
     let left = names(target.path());
-    assert_eq!(left[1..], ["a", "a.manifest.json", "d", "d.manifest.json", "other", "other.manifest.json"]);
+    assert_eq!(
+        left[1..],
+        ["a", "a.manifest.json", "d", "d.manifest.json", "other", "other.hold", "other.manifest.json"]
+    );
 }
 
 #[test]

@@ -137,7 +137,7 @@ impl StoredReceipts {
 }
 
 /// Whether two names such as `shop-web1-1798885541+0000.tar` begin alike, up to their times.
-pub(super) fn differ_only_in_time(one: &str, other: &str) -> bool {
+fn differ_only_in_time(one: &str, other: &str) -> bool {
     fn start(name: &str) -> Option<&[u8]> {
         const TIME_DIGITS: usize = 10;
         let position = name.as_bytes().windows(TIME_DIGITS).position(|text| text.iter().all(u8::is_ascii_digit))?;

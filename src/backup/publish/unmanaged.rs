@@ -8,8 +8,8 @@ use std::path::Path;
 use veritar_core::escaped_path;
 use veritar_verify::{has_archive_suffix, par2_base};
 
-use super::names;
-use super::receipts::{StoredReceipts, differ_only_in_time};
+use super::receipts::StoredReceipts;
+use super::{PublishError, names};
 use crate::naming::has_time_suffix;
 
 /// The maximum number of archives without a receipt that are named in warnings.
@@ -40,12 +40,18 @@ impl StoredReceipts {
     /// Returns an archive that is on hold, but whose receipt is missing or invalid. Nothing then says which other
     /// archives it builds on.
     pub(super) fn held_without_receipt(&self) -> Option<&str> {
-        let held = self.names.iter().filter(|name| self.is_held(name));
-        held.map(String::as_str).find(|name| {
-            let mut managed = self.receipts.iter().map(|receipt| receipt.archive.as_str());
-            // Archives with other names may belong to another user, whose receipts cannot be read.
-            managed.clone().all(|other| other != *name) && managed.any(|other| differ_only_in_time(other, name))
-        })
+        let has_receipt = |name: &str| self.receipts.iter().any(|receipt| receipt.archive == name);
+        // A receipt that cannot be read either belongs to another user, or has already stopped all deletions.
+        let is_unreadable = |name: &str| {
+            let receipt = names::receipt(name);
+            self.unreadable
+                .iter()
+                .any(|error| matches!(error, PublishError::Io { path, .. } if path.ends_with(&receipt)))
+        };
+        self.names
+            .iter()
+            .map(String::as_str)
+            .find(|name| self.is_held(name) && !has_receipt(name) && !is_unreadable(name))
     }
 
     /// Returns whether a name is that of an archive, and not of a sidecar file, a failed archive or an unrelated file.
