@@ -7,7 +7,7 @@ use std::sync::Arc;
 use std::time::{Duration, Instant};
 
 use support::launch::{library_command, text, tool, veritar_path};
-use support::machine::{Machine, NODE};
+use support::machine::{DOCKER, Machine, NODE};
 use support::{executable, program};
 use veritar_backup::{BackupContext, Product as _, Swarm, SwarmOptions};
 
@@ -199,6 +199,17 @@ fn containers_that_docker_leaves_stopped_are_started() {
     assert_eq!(output.status.code(), Some(4), "{}", text(&output));
     let message = "published, but containers that were running did not start again: `docker container start c1 c2`";
     assert!(text(&output).contains(message) && text(&output).contains("no such image"), "{}", text(&output));
+}
+
+#[test]
+fn the_engine_keeps_running_if_an_abandoned_lock_cannot_be_removed() {
+    let machine = Machine::new();
+    std::fs::write(machine.root().join("lock"), NODE).unwrap();
+    let refusal = "test \"$2\" != rm || { echo 'access denied' >&2; exit 1; }";
+    executable(&machine.root().join("bin/docker"), &format!("#!/bin/sh\n{refusal}{DOCKER}"));
+    let output = machine.backup(&["--archive-name", "a"]);
+    assert!(output.status.code() == Some(4) && text(&output).contains("access denied"), "{}", text(&output));
+    assert_eq!(machine.log(), [""; 0]);
 }
 
 #[test]

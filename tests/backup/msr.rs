@@ -152,6 +152,20 @@ fn options_are_passed_as_documented() {
 }
 
 #[test]
+fn an_empty_answer_about_the_claim_is_recorded() {
+    let setup = Setup::new(
+        r#"
+config*) echo prod;;
+*get\ deployment*) printf 'myns\nmsr/msr-api:3.1.5\n';;
+*get\ persistentvolumeclaim*) ;;
+*exec*) cat "$here/good.tar";;
+"#,
+    );
+    let backup = setup.back_up(MsrOptions { claim: Some("other".to_owned()), ..setup.options() });
+    assert!(backup.receipt.facts["images"].contains("unexpected output from"), "{backup:#?}");
+}
+
+#[test]
 fn incomplete_archives_are_not_published() {
     for (backup, kept, expected) in [
         // Truncated with exit code 0, as when `kubectl` loses its connection.
@@ -209,6 +223,7 @@ fn errors_of_kubectl_get_a_next_step() {
             "config*) echo prod;;\n*get\\ deployment*) echo 'Error from server (NotFound): deployments.apps \"mymsr-api\" not found' >&2; exit 1;;",
             &["not found", "set --installation"][..],
         ),
+        ("config*) echo prod;;\n*get\\ deployment*) ;;", &["unexpected output from"]),
         ("config*) echo prod;;\n*get\\ deployment*) echo;;", &["unexpected output from"]),
         (
             "config*) echo prod;;\n*get\\ deployment*) printf 'myns\\ngoharbor/harbor-core:v2.9.0\\n';;",

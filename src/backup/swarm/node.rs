@@ -194,6 +194,15 @@ fn read_secret(path: &Path) -> Result<Secret, BackupError> {
 mod tests {
     use super::*;
 
+    #[test]
+    fn a_node_needs_a_certificate() {
+        let directory = tempfile::tempdir().unwrap();
+        std::fs::create_dir(directory.path().join("certificates")).unwrap();
+        std::fs::write(certificate_path(directory.path()), "overwritten").unwrap();
+        let error = NodeDirectory::read(directory.path().to_owned()).err().unwrap();
+        assert!(error.to_string().contains("is not the certificate of a Swarm node"), "{error}");
+    }
+
     /// Linux never assigns a process ID above 2^22.
     const NO_PROCESS: u32 = 5_000_000;
 

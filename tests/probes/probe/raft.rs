@@ -17,6 +17,8 @@ pub struct Node {
     snapshots: Vec<(usize, RaftSnapshot)>,
     key_files: Vec<(usize, SwarmKeyFile)>,
     leftovers: Vec<Leftover>,
+    /// For etcd, the member with the database, and the last entry that it includes.
+    applied: Option<(usize, u64)>,
     /// Codes of the faults that the probes reported.
     pub probe_faults: Vec<String>,
     /// Paths by member number.
@@ -67,7 +69,7 @@ impl Node {
 
     pub fn check(&self, unlock_keys: &[&str]) -> NodeReport<usize> {
         let files = NodeFiles {
-            applied: None,
+            applied: self.applied,
             logs: self.wal_files.iter().map(|(member, file)| (*member, file)).collect(),
             snapshots: self.snapshots.iter().map(|(member, snapshot)| (*member, snapshot)).collect(),
             keys: self.key_files.iter().map(|(member, file)| (*member, file)).collect(),
@@ -186,6 +188,14 @@ fn order_of_members_does_not_matter() {
 
 fn expected(code: &str, name: &str) -> Vec<(String, String)> {
     vec![(code.to_owned(), name.rsplit('/').next().unwrap().to_owned())]
+}
+
+#[test]
+fn etcd_gets_a_warning_if_only_its_database_has_the_state_of_the_snapshot() {
+    let mut files = node_files();
+    files.remove(&snap(2, 5));
+    let report = Node { applied: Some((0, 5)), ..Node::read(&files) }.check(&[]);
+    assert!(report.faults.iter().any(|(_, fault)| fault.message.contains("etcd before version 3.7")), "{report:?}");
 }
 
 #[test]

@@ -281,6 +281,19 @@ fn a_backup_reaches_a_store_that_refuses_some_writes() {
 }
 
 #[test]
+fn an_object_that_cannot_be_read_back_is_withdrawn() {
+    const TARGET: &str = "s3://backups/unreadable/";
+    let Some(server) = servers::seaweed() else { return };
+    let proxy = Proxy::start(&server.address, Fault::Expired(0));
+    let source = at("README.md");
+    let backup =
+        ["backup", "command", "--name", "a", "--path", &source, "--to", TARGET, "--unencrypted", "--read-back"];
+    let (code, out, error) = run(&server, &proxy.address, &backup);
+    assert!(code == 4 && out.contains("failed to read back"), "{code} {out}{error}");
+    assert_eq!(run(&server, &server.address, &["status", TARGET]).0, 1);
+}
+
+#[test]
 fn the_steps_for_an_sqlite_file_in_a_store_need_its_log() {
     if !program("sqlite3") || !program("curl") {
         return;

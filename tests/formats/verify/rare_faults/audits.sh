@@ -18,3 +18,6 @@ says 3 audit/series-overlap verify b --config tables.toml
 veritar verify "$corpus"/cluster/swarm-* --format json |
     sed 's/"facts": {/& "interlock_configs": ["com.docker.ucp.interlock.conf-1"],/' > swarm.json
 says 0 audit/interlock audit swarm.json --format json
+
+veritar verify "$corpus"/cluster/{swarm,ucp}-* --format json > two.json
+says 2 'the report covers 2 archives' diff two.json "$corpus"/cluster/swarm-*

@@ -11,6 +11,8 @@ printf 'Hostname a\nLocaldir b\nFilelist 0\n' > $manifest
 probed 1 'lists no volume' duplicity $manifest
 printf 'Volume 1:\n    Hash SHA1 %040d\n' 0 > $manifest
 probed 3 'volumes may be missing' duplicity $manifest
+cp "$corpus/kept/ucp-mke-3.4.5.tar.gpg" $manifest.gpg
+probed 3 'the manifest could not be decrypted' duplicity $manifest.gpg
 
 echo > blank.json
 probed 1 'only white space' json blank.json

@@ -35,3 +35,8 @@ TABLE
 sqlite3 index.db 'pragma page_size = 512; create table t (a); create index i on t (a)'; tail -c 512 index.db > old-index
 sqlite3 index.db 'insert into t values (1)'; head -c 1024 index.db | cat - old-index > bad.db
 says 1 'has 0 entries, but its table has 1 rows' verify bad.db; refuses is_intact bad.db
+
+# The list of free pages begins at page 2, and claims more entries than a page can hold.
+sqlite3 free.db 'pragma page_size = 512; create table t (a); create table u (a); insert into u values (1); drop table t'
+changed free.db 516 '\177'
+says 1 'not a list of pages' verify bad.db; refuses is_intact bad.db
