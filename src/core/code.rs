@@ -376,7 +376,7 @@ codes! {
     OPENPGP_KEY_MISSING = "openpgp/key-missing", Unchecked, Error, Inconclusive,
         "archive is encrypted to a key that was not given",
         "The content cannot be checked without the secret key.",
-        "The finding's message lists the keys that the archive is encrypted to. Give the secret key for one of them with `--secret-key`.";
+        "The finding's message lists the keys that the archive is encrypted to. Give the secret key for one of them with `--secret-key FILE`. If it is in gpg's keyring, write that file with `gpg --export-secret-keys`.";
     OPENPGP_TRUNCATED = "openpgp/truncated", Damaged, Error, Fail,
         "OpenPGP message is truncated",
         "The end of the file is missing. OpenPGP stores its integrity check at the end, so veritar cannot confirm that the decrypted data is correct.",

@@ -76,7 +76,7 @@ impl UnusedRuleFiles {
         let advice = if lines.is_empty() {
             "give it a [detect] table that matches, or leave out `--rules auto`".to_owned()
         } else {
-            format!("to apply it, put the line {} at its top", lines.join(" or "))
+            format!("if it is meant for these archives, put the line {} at its top", lines.join(" or "))
         };
         let names = self.unused.iter().map(|set| escaped(set.file_name().as_bytes()));
         names.map(|name| format!("the rules in {name} applied to no archive; {advice}")).collect()

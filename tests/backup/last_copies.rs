@@ -81,6 +81,19 @@ fn a_dump_replaces_only_one_of_its_own_database() {
         assert!(status.contains("the newer archives are dumps of another database"), "{status}");
         let later = site.run("for n in 1 2; do dump shop.db; dump wiki.db; done");
         assert!(site.has_precious_data() && site.archives() == 2 && !later.contains("loss/"), "{later}");
+        let audit = site.run("veritar audit b");
+        assert_eq!(audit.matches("one of several databases").count(), 2, "{audit}");
+    }
+}
+
+#[test]
+fn accepting_another_database_says_that_the_last_dump_may_expire() {
+    if program("sqlite3") {
+        let site = Site::new("rows shop.db orders precious; rows wiki.db pages x; dump shop.db; dump wiki.db");
+        assert!(site.run("veritar series b --accept command/$(uname -n)/db").contains("database may now expire"));
+        assert!(site.has_precious_data());
+        site.run("dump wiki.db");
+        assert!(!site.has_precious_data());
     }
 }
 

@@ -169,6 +169,7 @@ fn wrong_turns_get_a_hint() {
     let shell = shop();
     let (rules, config) = ("shop.tar.gz --rules own.toml", "shop.tar.gz --config own.toml");
     for (file, arguments, exit, hint) in [
+        ("", "shop.tar.gz --volumes cut.tar.gz", 2, "`veritar list FIRST --volumes"),
         ("", "< shop.tar.gz", 2, "`veritar verify -`"),
         ("", "shop.tar.gz --secret-key backup@example.org", 2, "gpg --export-secret-keys backup@example.org"),
         ("[[entry]]\npath = 'orders'", rules, 1, "did you mean shop/orders?"),
@@ -192,4 +193,27 @@ fn the_log_of_a_backup_has_the_verdict_twice_and_no_default_as_a_setting() {
     assert_eq!(log.matches("PASS").count(), 2, "{log}");
     assert!(!log.contains("relaxed"), "{log}");
     assert!(shell.ok("veritar verify b --limit layer-bytes=0").contains("relaxed"));
+}
+
+#[test]
+fn a_slash_leads_into_an_inner_archive_but_a_directory_stays_one() {
+    let shell = shop();
+    shell.ok("mkdir old.tar; touch old.tar/a; tar -cf outer.tar shop.tar.gz old.tar
+        veritar cat outer.tar shop.tar.gz/shop/orders | cmp - shop/orders
+        veritar extract outer.tar shop.tar.gz/shop --to out; diff -r shop out/shop");
+    shell.fails("veritar cat outer.tar old.tar/b", 1, &["has no member old.tar/b"]);
+}
+
+#[test]
+fn a_restore_names_what_it_lacks_before_its_first_change() {
+    let shell = Shell::new(&format!("mkdir b; cp {}/cluster/dtr-* b", corpus().display()));
+    let steps = words(&shell.ok("veritar audit b --parts dtr"));
+    let (before, _) = steps.split_once("destroy --replica-id").unwrap();
+    assert!(before.contains("the UCP of the backup"), "{steps}");
+
+    shell.ok(r#"mkdir stub; echo '{"DockerRootDir": "data"}' > info
+        printf '#!/bin/sh\ntest $1 = info && cat info\n' > stub/docker; chmod +x stub/docker"#);
+    let restore =
+        format!("PATH=$PWD/stub:$PATH veritar restore {}/cluster/swarm-* --yes --work-dir w", corpus().display());
+    shell.fails(&restore, 1, &["`systemctl`, which this machine does not have"]);
 }

@@ -38,6 +38,10 @@ def verdicts(program, names):
     return {archive["source"]: EXIT_CODES[archive["verdict"]] for archive in report["archives"]}
 
 
+def version(program):
+    return subprocess.check_output([program, "--version"], text=True).split()[1]
+
+
 @functools.cache
 def schema(program, name):
     return check.types_allowed(json.loads(run(program, "schema", name)[1]))
@@ -110,6 +114,7 @@ def record(commit, program=None):
     functions = re.findall(r"^(read_\w*)\(\)", (HERE / "stored.sh").read_text(), re.MULTILINE)
     results = {function: read_stored(program, commit, function) for function in functions}
     recording = {
+        "version": version(program),
         "options": options,
         "schemas": {name: schema(program, name) for name in sorted(schemas)},
         "verdicts": codes,
@@ -158,6 +163,8 @@ def compare_histories(commit):
 
 def main():
     recordings = {commit: json.loads((RECORDED / f"{commit}.json").read_text()) for commit in check.lines("commits")}
+    if version(TODAY) in {recording["version"] for recording in recordings.values()}:
+        sys.exit(f"version {version(TODAY)} has been released; raise it in Cargo.toml")
     codes = verdicts(TODAY, sorted({name for recording in recordings.values() for name in recording["verdicts"]}))
     options, intended = check.options(TODAY), check.lines("intended")
 

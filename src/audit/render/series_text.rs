@@ -84,6 +84,12 @@ fn write_status(out: &mut dyn TextWriter, series: &Series, audit: &Audit, record
     let verdict = if is_alone { String::new() } else { format!("{} ", styled(series.verdict)) };
     out.headline(&format!("{verdict}series {}: ", escaped(series.name.as_bytes())), &describe_history(series))?;
 
+    let database_of = |backup: &Backup| records.get(backup.record?)?.receipt.as_ref()?.job.as_ref()?.database.as_ref();
+    // A series with increments is not divided into its jobs.
+    let databases: BTreeSet<&String> = series.backups.iter().filter_map(database_of).collect();
+    for database in databases {
+        writeln!(out, "  {:<10} {database}", "dumps of")?;
+    }
     if let Some(newest) = series.newest() {
         write_backup(out, "newest", newest)?;
     }

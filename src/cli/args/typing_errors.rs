@@ -93,6 +93,8 @@ fn tip_for_option(typed: &str, command: &Command) -> Option<String> {
         "this command decrypts nothing, so it needs no passphrase"
     } else if SILENCING_OPTIONS.contains(&typed) && option_of(command, "severity").is_some() {
         "to silence a warning, use `--severity CODE=info`"
+    } else if name == "volumes" && matches!(command.get_name(), "verify" | "audit") {
+        "check the volumes of `tar --multi-volume` with `veritar list FIRST --volumes NEXT…`"
     } else if name == "require" && command.get_name() == "audit" {
         "add `require = [\"PATH\"]` to the table of the series; `--print-config` drafts that table"
     } else {

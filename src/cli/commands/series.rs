@@ -31,6 +31,10 @@ const EXAMPLES: &str = "Examples:
 Exit codes: 0 if the changes were saved. Without options, the exit code is the
 same as for `veritar status`.";
 
+/// The status only knows why the last backup kept an archive, which was before the acceptance.
+const EFFECT_OF_ACCEPTING: &str = "The archives with an earlier host, secret, scope or database may now expire, even \
+    if they were kept so far. `veritar prune --dry-run` with your --keep options lists them, and --hold protects one.";
+
 #[derive(Debug, ClapArgs)]
 #[command(after_help = EXAMPLES)]
 pub(crate) struct SeriesArgs {
@@ -40,7 +44,7 @@ pub(crate) struct SeriesArgs {
     #[arg(value_name = "DIRECTORY", value_hint = ValueHint::DirPath)]
     #[arg(value_parser = OsStringValueParser::new().try_map(Target::parse))]
     folder: Target,
-    /// Accept a changed host, passphrase or key, or a narrower scope
+    /// Accept a changed host, secret or database, or a narrower scope
     ///
     /// After such a change, veritar keeps the newest archive from before the change, in case the change was a mistake.
     /// Once you accept the change, the --keep options may delete the earlier archives. This covers only the archives
@@ -111,9 +115,13 @@ pub(crate) fn run(args: &SeriesArgs) -> Result<Exit, CliError> {
 
     let status = read_status(args);
     let held = held_archives(&args.folder)?;
-    let write = |out: &mut dyn TextWriter| {
+    let write = |out: &mut dyn TextWriter| -> io::Result<()> {
         write_status(out, &status)?;
-        held.iter().try_for_each(|(archive, reason)| write_hold(out, archive, reason))
+        held.iter().try_for_each(|(archive, reason)| write_hold(out, archive, reason))?;
+        if !args.accept.is_empty() {
+            writeln!(out, "{EFFECT_OF_ACCEPTING}")?;
+        }
+        Ok(())
     };
     write(&mut out).and_then(|()| out.flush()).map_err(|error| CliError::output(&error))?;
     Ok(if has_decisions { Exit::Pass } else { status.overall().into() })

@@ -2,8 +2,8 @@
 
 use std::collections::BTreeSet;
 
-use veritar_core::{SecretProvider, base_name, composed, escaped, normalized, unescaped};
-use veritar_verify::ReadOptions;
+use veritar_core::{EntryKind, SecretProvider, base_name, composed, escaped, normalized, unescaped};
+use veritar_verify::{ReadOptions, has_archive_suffix};
 
 use super::archive_files::ArchiveFiles;
 use super::charset::read_ahead;
@@ -24,8 +24,13 @@ struct Candidates {
     is_path: bool,
     /// Up to two paths with this file name.
     with_name: BTreeSet<Vec<u8>>,
-    /// The member whose path precedes a `!` in the name.
+    /// The member whose path precedes a `!` in the name, or the file whose path precedes a slash.
     inner_archive: Option<Vec<u8>>,
+}
+
+/// Whether a name has the form `inner!file` or `inner.tar/file`.
+pub(crate) fn may_lead_into_archive(name: &[u8]) -> bool {
+    name.contains(&b'!') || String::from_utf8_lossy(name).rsplit('/').skip(1).any(has_archive_suffix)
 }
 
 impl MemberNames {
@@ -40,14 +45,14 @@ impl MemberNames {
         /// Each name costs time for every member, and more names come from a script.
         const MAX_NAMES: usize = 64;
 
-        let may_resolve = |path: &Vec<u8>| !path.contains(&b'/') || path.contains(&b'!');
+        let may_resolve = |path: &Vec<u8>| !path.contains(&b'/') || may_lead_into_archive(path);
         if !files.can_be_read_again() || self.paths.len() > MAX_NAMES || !self.paths.iter().any(may_resolve) {
             return Ok(None);
         }
         let mut all: Vec<Candidates> = self.paths.iter().map(|typed| Candidates::new(typed)).collect();
         read_ahead(files.open(options), &self.inside, options, secrets, |entry| {
             for candidates in all.iter_mut() {
-                candidates.add(&normalized(entry.path));
+                candidates.add(&normalized(entry.path), entry.kind);
             }
             false
         })?;
@@ -74,13 +79,18 @@ impl Candidates {
         Self { name: composed(&unescaped(typed).unwrap_or_else(|| typed.to_vec())).into_owned(), ..Self::default() }
     }
 
-    fn add(&mut self, path: &[u8]) {
+    fn add(&mut self, path: &[u8], kind: EntryKind) {
         let comparable = composed(path);
         self.is_path |= matches!(comparable.strip_prefix(&*self.name), Some([] | [b'/', ..]));
         if base_name(&comparable) == self.name && self.with_name.len() < 2 {
             self.with_name.insert(path.to_vec());
         }
-        if matches!(self.name.strip_prefix(&*comparable), Some([b'!', _, ..])) && !path.is_empty() {
+        let is_inner_archive = match self.name.strip_prefix(&*comparable) {
+            Some([b'!', _, ..]) => true,
+            Some([b'/', _, ..]) => kind == EntryKind::File,
+            _ => false,
+        };
+        if is_inner_archive && !path.is_empty() {
             self.inner_archive = Some(path.to_vec());
         }
     }

@@ -9,6 +9,7 @@ use std::collections::BTreeSet;
 
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
+use veritar_core::escaped_short;
 
 use super::{Receipt, Scope};
 use crate::census::{Census, ItemKind, Rank, short_hash, stable_name};
@@ -105,6 +106,13 @@ impl DatabaseIdentity {
 
     fn knows_of_passwords(&self) -> bool {
         self.is_masked || self.unmasked_command.is_some()
+    }
+
+    pub(super) fn describe(&self) -> String {
+        match &self.name {
+            Some(name) => format!("the database {}", escaped_short(name.as_bytes())),
+            None => "one of several databases with the same --name".to_owned(),
+        }
     }
 
     /// Whether the names differ or, without names, under half of the tables are shared or the commands take turns. A

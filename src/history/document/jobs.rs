@@ -114,6 +114,8 @@ pub struct SeriesJob {
     pub omissions: String,
     /// See [`Job::id`].
     pub id: String,
+    /// Describes the database that the job dumps, if another job of the series dumps another one.
+    pub database: Option<String>,
 }
 
 /// The jobs of one series.
@@ -194,8 +196,10 @@ impl<'r> Jobs<'r> {
         let is_other_job =
             |last: &&&Receipt| !last.is_of_job(heir) && self.heir(last).is_some_and(|own| own.is_of_job(last));
         let others = self.last.iter().filter(is_other_job);
+        let has_own_database = others.clone().any(|other| heir.is_of_other_database(other));
+        let database = heir.database().filter(|_| has_own_database).map(|database| database.describe());
         let omissions = others.map(|other| heir.describe_omissions(other)).max_by_key(String::len)?;
-        Some(SeriesJob { omissions, id: heir.job.as_ref()?.id.clone() })
+        Some(SeriesJob { omissions, id: heir.job.as_ref()?.id.clone(), database })
     }
 
     /// Whether a job with a narrower scope may have taken the place of the job of `receipt`.

@@ -22,7 +22,7 @@ use crate::cli::read::archive_files::ArchiveFiles;
 use crate::cli::read::cat_command::print_extraction;
 use crate::cli::read::charset;
 use crate::cli::read::inspect::{self, ArchiveCount};
-use crate::cli::read::member_names::MemberNames;
+use crate::cli::read::member_names::{MemberNames, may_lead_into_archive};
 use crate::cli::terminal::exit::{CliError, Exit};
 use crate::cli::terminal::output;
 use member_writer::{MemberWriter, WantedCopy};
@@ -54,7 +54,7 @@ pub(crate) struct Cat {
     /// do so. From a pipe, it writes the first one, and exits with 3 if another follows.
     ///
     /// Unless the archive comes from a pipe, you can also give a file name that only one member has, or a path such as
-    /// `inner.tar!file` from `veritar find --nested`.
+    /// `inner.tar!file` from `veritar find --nested`, or `inner.tar/file`.
     ///
     /// Without MEMBER, veritar writes the tar itself, decrypted and decompressed. veritar refuses to write a tar or
     /// other binary data to a terminal, so redirect the output to a file or a pipe.
@@ -100,7 +100,7 @@ pub(crate) fn run(args: &Cat) -> Result<Exit, CliError> {
         let finish = |writer| {
             let writer = MemberWriter::finish(writer)?;
             unwritten = writer.unwritten_copy();
-            may_resolve = writer.matches == 0 && (!writer.similar.is_empty() || member.contains(&b'!'));
+            may_resolve = writer.matches == 0 && (!writer.similar.is_empty() || may_lead_into_archive(member));
             Ok(writer)
         };
         let archive = files.open(&options);

@@ -67,7 +67,7 @@ pub(crate) struct ExtractArgs {
     /// be a pattern, which is written as for `veritar find`. For example, '*.pem' matches in every directory.
     ///
     /// Unless the archive comes from a pipe, you can also give a file name that only one member has, or a path such as
-    /// `inner.tar!file` from `veritar find --nested`.
+    /// `inner.tar!file` from `veritar find --nested`, or `inner.tar/file`.
     #[arg(value_name = "PATH")]
     paths: Vec<OsString>,
     /// Target directory, which must be new or empty
