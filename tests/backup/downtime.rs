@@ -206,7 +206,8 @@ fn the_engine_keeps_running_if_an_abandoned_lock_cannot_be_removed() {
     let machine = Machine::new();
     std::fs::write(machine.root().join("lock"), NODE).unwrap();
     let refusal = "test \"$2\" != rm || { echo 'access denied' >&2; exit 1; }";
-    executable(&machine.root().join("bin/docker"), &format!("#!/bin/sh\n{refusal}{DOCKER}"));
+    let docker = format!("#!/bin/sh\nROOT='{}'\n{refusal}{DOCKER}", machine.root().display());
+    executable(&machine.root().join("bin/docker"), &docker);
     let output = machine.backup(&["--archive-name", "a"]);
     assert!(output.status.code() == Some(4) && text(&output).contains("access denied"), "{}", text(&output));
     assert_eq!(machine.log(), [""; 0]);

@@ -52,6 +52,16 @@ released_results() {
     veritar audit backups --results results --format json
 }
 
+# Only the digest in the released version's result reveals this change.
+released_digest_reveals_decay() {
+    released find --help | grep -q -e --results || return 0
+    mkdir backups && seq 9999 > rows && tar -cf backups/a.tar rows && touch -d '1 hour ago' rows backups/a.tar
+    released audit backups --results results --quiet || return
+    printf X | dd of=backups/a.tar bs=1 seek=5000 conv=notrunc status=none && touch -r rows backups/a.tar
+    veritar audit backups --results results > log
+    grep -q source/digest-mismatch log
+}
+
 # A file of the catalog is written again if its archive had to be read.
 released_catalog() {
     released find --help | grep -q -e --results || return 0
