@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use veritar_probe::finds_all_damage;
+use veritar_probe::fully_checked_file;
 
 use crate::catalog::{self, ARCHIVE_ONLY, VENDOR_CHECKS, find_built_in, single_file_rules};
 use crate::evaluation::RuleSelection;
@@ -148,11 +148,13 @@ impl RuleSet {
         self.lineage().any(|set| matches!(set.id(), "ucp" | "dtr"))
     }
 
-    /// Whether a rule checks the file at `path` for damage, with options or severities of its own.
+    /// Whether a rule checks the file at `path` with the probe for its format, and with options or severities of its own.
     fn adjusts_check_of(&self, path: &[u8]) -> bool {
         let lowers_severities = self.lowered_severities().next().is_some();
         let rules = self.entries().filter(|(.., entry)| entry.paths.iter().any(|pattern| pattern.matches_name(path)));
-        let mut probes = rules.flat_map(|(.., entry)| &entry.probes).filter(|probe| finds_all_damage(probe.kind));
+        let mut probes = rules
+            .flat_map(|(.., entry)| &entry.probes)
+            .filter(|probe| fully_checked_file(probe.kind).is_some_and(|file| file.path() == path));
         probes.any(|probe| lowers_severities || probe.max_severity.is_some() || !probe.settings.is_empty())
     }
 }

@@ -11,7 +11,7 @@ use std::sync::Arc;
 use veritar_core::code::{self, Code};
 use veritar_core::{Entry, EntryKind, Finding, Location};
 use veritar_io::{ArchivePath, CHUNK_BYTES};
-use veritar_probe::{Evidence, ProbeInput, finds_all_damage};
+use veritar_probe::{Evidence, ProbeInput, fully_checked_file};
 use veritar_rule::RuleEvaluator;
 
 use crate::archive::Archive;
@@ -170,7 +170,7 @@ pub(crate) fn add_members(
             probes.push((spec.kind.start)(&input));
         }
         // A probe that finds all damage makes the general content check unnecessary.
-        let is_covered_by_probes = requests.iter().any(|request| finds_all_damage(request.spec().kind));
+        let is_covered_by_probes = requests.iter().any(|request| fully_checked_file(request.spec().kind).is_some());
         if !is_covered_by_probes && options.judged_content.matches(&path) {
             content_check.begin(&path, size);
         }

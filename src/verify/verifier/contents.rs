@@ -1,7 +1,7 @@
 //! Runs the content check for the members of an archive, and passes its results to the rules and the census.
 
 use veritar_core::{Entry, clipped_path, normalized};
-use veritar_probe::{DecodedContent, finds_all_damage, is_image_part};
+use veritar_probe::{DecodedContent, fully_checked_file, is_image_part};
 use veritar_rule::{Claims, ProbeRequest};
 
 use super::Verifier;
@@ -55,7 +55,7 @@ impl Verifier<'_> {
             requests.iter().filter(|request| request.is_requested_by_rule()).map(|request| request.spec().kind);
         if self.single_file.is_some() {
             // The rules for a single file always apply, so their probes can be relied on.
-            probes.any(finds_all_damage)
+            probes.any(|probe| fully_checked_file(probe) == self.single_file)
         } else {
             // In an archive, the rule set that asked for a probe may turn out not to apply, and its results are then
             // dropped. The content check must therefore run as well. The exception is a part of a container image,

@@ -7,7 +7,7 @@ use support::random::Random;
 use support::shell::Shell;
 use support::{by_tier, passphrase};
 
-use super::{rule_sets, with_corpus};
+use super::{problems, rule_sets, verify, with_corpus};
 
 /// Adds archives whose problems only the automatic checks find.
 const BUNDLES: &str = r"
@@ -35,9 +35,9 @@ fn generated_rules(random: &mut Random) -> String {
     text
 }
 
-fn verify_all(shell: &Shell, rules: &str) -> BTreeMap<String, Value> {
+fn verify_all(shell: &Shell, rules: &str, round: u64) -> BTreeMap<String, Value> {
     // Deriving the keys of the encrypted archives takes most of the time.
-    let skipped = by_tier("expect|gpg|pgp|age|asc", "expect");
+    let skipped = if round < by_tier(0, 3) { "expect" } else { "expect|gpg|pgp|age|asc" };
     let archives = format!("$(ls -d bundles/* corpus/{{good,bad,odd,cluster}}/* | grep -vE '[.]({skipped})$')");
     let (_, out, error) =
         shell.run(&format!("veritar verify {archives} {rules} --format jsonl --passphrase-file {}", passphrase()));
@@ -60,12 +60,12 @@ fn findings(record: &Value, severities: &[&str]) -> BTreeSet<String> {
 
 fn assert_nothing_is_lost(without_file: &str, with_file: &str) {
     let shell = with_corpus(BUNDLES);
-    let before = verify_all(&shell, without_file);
+    let before = verify_all(&shell, without_file, 0);
     for seed in 1..=by_tier(2, 20) {
         let rules = generated_rules(&mut Random::new(seed));
         shell.write("own.toml", rules.as_bytes());
         let mut lost = Vec::new();
-        for (archive, after) in verify_all(&shell, with_file) {
+        for (archive, after) in verify_all(&shell, with_file, seed) {
             assert!(rule_sets(&before[&archive]).is_empty() || rule_sets(&after).contains(&"own"), "{archive}");
             for severities in [&["error"][..], &["error", "warning"]] {
                 let missing = &findings(&before[&archive], severities) - &findings(&after, severities);
@@ -84,4 +84,19 @@ fn a_file_beside_auto_keeps_every_error_and_warning() {
 #[test]
 fn a_file_alone_keeps_every_error_and_warning_of_none() {
     assert_nothing_is_lost("--rules none", "--rules own.toml");
+}
+
+#[test]
+fn a_probe_for_another_format_does_not_replace_the_check_of_a_single_file() {
+    let shell = with_corpus("");
+    for (file, probe, damage) in [
+        ("shop-cut.db", "sql-dump", "error sqlite/truncated"),
+        ("shop-cut.pgdump", "sql-dump", "error postgres/damaged-dump"),
+        ("shop-cut.sql", "sqlite", "error sql/truncated-dump"),
+    ] {
+        let rules = format!("[[entry]]\npath = '*'\nprobe = {{ kind = '{probe}', severity = 'warning' }}");
+        shell.write("own.toml", rules.as_bytes());
+        let (exit_code, record) = verify(&shell, &format!("corpus/bad/{file} --rules own.toml"));
+        assert!(exit_code == 1 && problems(&record).contains(&damage.to_owned()), "{record}");
+    }
 }
