@@ -379,18 +379,36 @@ fn increments_are_published_despite_strict_options() {
     run(&site, &format!("{night}; rm app/env; refused {night}"));
 }
 
+/// Makes a full backup, a held increment and another full backup. The file `chain` lists the first two.
+fn held_increment(mishap: &str) -> Shell {
+    Shell::new(&format!(
+        "mkdir b site out; back_up() {{ veritar backup command --name site --to b --unencrypted -- tar -g state -c site; }}
+        seq 99 > site/old; sleep 0.02; back_up; seq 98 > site/new; back_up
+        ls b | grep -v json > chain; cp -r site expected; rm state; back_up
+        held=$(tail -1 chain); veritar series b --hold $held=audit; receipt=b/$held.manifest.json
+        rename() {{ for file; do mv $file b/case-${{file#b/}}; done; sed -i 2s/^/case-/ chain; }}; {mishap}"
+    ))
+}
+
 #[test]
-fn a_held_increment_keeps_its_chain_even_without_a_receipt() {
-    let rename = "for file in b/$held*; do mv $file b/case-${file#b/}; done; sed -i 2s/^/case-/ chain";
-    for mishap in ["truncate -s 100 $receipt", "rm $receipt", rename] {
-        let shell = Shell::new(&format!(
-            "mkdir b site out; back_up() {{ veritar backup command --name site --to b --unencrypted -- tar -g state -c site; }}
-            seq 99 > site/old; sleep 0.02; back_up; seq 98 > site/new; back_up
-            ls b | grep -v json > chain; cp -r site expected; rm state; back_up
-            held=$(tail -1 chain); veritar series b --hold $held=audit; receipt=b/$held.manifest.json; {mishap}"
-        ));
+fn a_held_increment_keeps_its_chain_without_its_receipt_or_its_name() {
+    for (mishap, problem) in [
+        ("truncate -s 100 $receipt", "has no valid receipt"),
+        ("rm $receipt", "has no valid receipt"),
+        ("rename b/$held*", "has no valid receipt"),
+        ("rename b/$held", "is missing"),
+        ("rename b/$held $receipt; rm b/$held.hold", "is missing"),
+    ] {
+        let shell = held_increment(mishap);
         let (_, listing, _) = shell.run("veritar prune b --keep-last 1 2>&1");
-        assert!(listing.contains("is on hold, but has no valid receipt"), "{listing}");
+        assert!(listing.contains(&format!("is on hold, but {problem}")), "{mishap}: {listing}");
         shell.ok("for archive in $(cat chain); do tar -C out -xf b/$archive; done; diff -r expected out/site");
+    }
+}
+
+#[test]
+fn retention_goes_on_after_a_held_increment_is_deleted_or_released() {
+    for change in ["rm b/$held*", "rename b/$held $receipt; veritar series b --release $held"] {
+        held_increment(change).ok("veritar prune b --keep-last 1 || true; test ! -e b/$(head -1 chain)");
     }
 }

@@ -266,12 +266,8 @@ impl Pruner {
 
         let history =
             StoredReceipts::of(files).and_then(StoredReceipts::with_decisions).map_err(|error| error.to_string())?;
-        if let Some(held) = history.held_without_receipt() {
-            return Err(format!(
-                "{} is on hold, but has no valid receipt that says which archives it builds on; restore its receipt, \
-                 or move it away together with those archives",
-                escaped_path(&files.path_of(held))
-            ));
+        if let Some(reason) = history.unknown_held_chain(files.path()) {
+            return Err(reason);
         }
         if mode == Mode::Delete {
             holds::add_missing_files(files, &history);

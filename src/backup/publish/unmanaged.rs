@@ -37,21 +37,43 @@ impl StoredReceipts {
         warnings
     }
 
-    /// Returns an archive that is on hold, but whose receipt is missing or invalid. Nothing then says which other
-    /// archives it builds on.
-    pub(super) fn held_without_receipt(&self) -> Option<&str> {
-        let has_receipt = |name: &str| self.receipts.iter().any(|receipt| receipt.archive == name);
-        // A receipt that cannot be read either belongs to another user, or has already stopped all deletions.
-        let is_unreadable = |name: &str| {
-            let receipt = names::receipt(name);
-            self.unreadable
-                .iter()
-                .any(|error| matches!(error, PublishError::Io { path, .. } if path.ends_with(&receipt)))
-        };
-        self.names
-            .iter()
-            .map(String::as_str)
-            .find(|name| self.is_held(name) && !has_receipt(name) && !is_unreadable(name))
+    /// Explains why it is unknown which archives a held one builds on, if that is the case.
+    pub(super) fn unknown_held_chain(&self, directory: &Path) -> Option<String> {
+        let path_of = |name: &str| escaped_path(&directory.join(name)).to_string();
+        if let Some(held) = self.names.iter().find(|name| self.is_held(name) && self.lacks_receipt(name)) {
+            return Some(format!(
+                "{} is on hold, but has no valid receipt that says which archives it builds on; restore its receipt, \
+                 or move it away together with those archives",
+                path_of(held)
+            ));
+        }
+
+        let missing = self.missing_held_increment()?;
+        let unmanaged = self.names.iter().find(|name| self.is_archive(name) && self.lacks_receipt(name))?;
+        Some(format!(
+            "{} is on hold, but is missing, and may have been renamed to {}; restore its name and its receipt, or end \
+             the hold with `veritar series --release`",
+            path_of(missing),
+            path_of(unmanaged)
+        ))
+    }
+
+    /// Returns a held archive that is missing, and is not known to be a full backup.
+    fn missing_held_increment(&self) -> Option<&str> {
+        let is_full =
+            |name: &str| self.receipts.iter().any(|receipt| receipt.archive == name && !receipt.may_be_incremental());
+        let hold_files = self.names.iter().filter_map(|name| names::held_archive_of(name));
+        let mut held = self.decisions.held.keys().map(String::as_str).chain(hold_files);
+        held.find(|name| !self.has_file(name) && !is_full(name))
+    }
+
+    /// Returns whether the receipt of an archive is missing or invalid. One that cannot be read does not count: it
+    /// either belongs to another user, or has already stopped all deletions.
+    fn lacks_receipt(&self, archive: &str) -> bool {
+        let name = names::receipt(archive);
+        let is_about_it =
+            |error: &PublishError| matches!(error, PublishError::Io { path, .. } if path.ends_with(&name));
+        self.receipts.iter().all(|receipt| receipt.archive != archive) && !self.unreadable.iter().any(is_about_it)
     }
 
     /// Returns whether a name is that of an archive, and not of a sidecar file, a failed archive or an unrelated file.
