@@ -43,8 +43,14 @@ impl Baseline {
     pub(super) fn find_superseded(&mut self, census: &Census, previous: &Sighting, choices: &ItemChoices) {
         let mut superseded = std::mem::take(&mut self.superseded);
         superseded.extend(self.losses.iter().filter_map(|loss| self.superseded_now(loss, census, previous)));
-        superseded
-            .extend(self.items.iter().filter_map(|(name, tracked)| self.replaced(name, tracked, census, previous)));
+        let just_lost: BTreeSet<&String> =
+            superseded.iter().filter(|found| found.loss.last == *previous).map(|found| &found.loss.name).collect();
+        let replaced: Vec<SupersededLoss> = self
+            .items
+            .iter()
+            .filter_map(|(name, tracked)| self.replaced(name, tracked, census, previous, &just_lost))
+            .collect();
+        superseded.extend(replaced);
         superseded.retain(|SupersededLoss { loss, item }| {
             let has_returned = census.items.get(&loss.name).is_some_and(|now| has_same_files(item, now));
             // The acceptance of a later loss in the same place does not cover this one.
@@ -104,8 +110,16 @@ impl Baseline {
     }
 
     /// Returns the loss of a directory that was emptied and partly refilled between two backups. It is not reported,
-    /// because the few sampled files may also have gone with a clean-up.
-    fn replaced(&self, name: &str, tracked: &Tracked, census: &Census, previous: &Sighting) -> Option<SupersededLoss> {
+    /// because the few sampled files may also have gone with a clean-up. `just_lost` names the lost items whose new
+    /// data has gone as well.
+    fn replaced(
+        &self,
+        name: &str,
+        tracked: &Tracked,
+        census: &Census,
+        previous: &Sighting,
+        just_lost: &BTreeSet<&String>,
+    ) -> Option<SupersededLoss> {
         let is_size_known = !census.is_incremental;
         let now = census.items.get(name)?;
         if !tracked.is_replaced_by(now) || tracked.has_collapsed(now, is_size_known) {
@@ -113,8 +127,8 @@ impl Baseline {
         }
         // A subdirectory that explains the change is judged by itself.
         let has_changed = |(inner, tracked): (&String, &Tracked)| {
-            tracked.last.is_none()
-                && census.items.get(inner).is_none_or(|now| now.amount() <= tracked.item.amount() / 2)
+            let has_halved = census.items.get(inner).is_none_or(|now| now.amount() <= tracked.item.amount() / 2);
+            just_lost.contains(inner) || (tracked.last.is_none() && has_halved)
         };
         if inside(&self.items, name).any(has_changed) {
             return None;

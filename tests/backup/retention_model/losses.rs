@@ -128,3 +128,9 @@ fn the_newest_and_the_largest_losses_keep_their_last_copies() {
     let played = (first..first + count).map(|seed| play(seed).unwrap_or_else(|error| panic!("seed {seed}: {error}")));
     assert!(played.sum::<usize>() as u64 > count / 2, "the histories hardly reach the limit");
 }
+
+/// In this history, `bills/2021` is lost, partly refilled, and lost again.
+#[test]
+fn a_second_loss_does_not_count_with_the_size_of_its_parent_directory() {
+    play(1_886_329_528_911_219).unwrap();
+}

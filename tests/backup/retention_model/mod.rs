@@ -44,7 +44,11 @@ fn play(seed: u64, blindness: Blindness) -> Result<usize, String> {
     Ok(site.deletions)
 }
 
+/// `VERITAR_SEED` repeats a failure of the night.
 fn first_seed() -> u64 {
+    if let Ok(seed) = std::env::var("VERITAR_SEED") {
+        return seed.parse().unwrap();
+    }
     if is_nightly() { jiff::Timestamp::now().as_second().unsigned_abs() << 20 } else { 0 }
 }
 
