@@ -197,8 +197,9 @@ fn containers_that_docker_leaves_stopped_are_started() {
     executable(&machine.root().join("bin/docker"), &failing);
     let output = machine.backup(&["--archive-name", "c"]);
     assert_eq!(output.status.code(), Some(4), "{}", text(&output));
-    let message = "published, but containers that were running did not start again: `docker container start c1 c2`";
-    assert!(text(&output).contains(message) && text(&output).contains("no such image"), "{}", text(&output));
+    for part in ["published, but containers that were running", "no such image", "`docker container start c1 c2`"] {
+        assert!(text(&output).contains(part), "{part}: {}", text(&output));
+    }
 }
 
 #[test]

@@ -212,7 +212,7 @@ fn backups_run_in_real_containers() {
     assert!(send_signal("TERM", child.id()));
     let (code, output) = finish(child);
     assert_eq!(code, Some(143), "{output}");
-    assert!(output.contains("container stop ucp"), "{output}");
+    assert!(output.contains("remove the leftover container: done"), "{output}");
     let begun = Instant::now();
     while is_there() {
         assert!(begun.elapsed() < Duration::from_secs(90), "the container still exists");

@@ -100,9 +100,14 @@ impl Containers {
         Some(docker.clone().args(["container", "start"]).args(ids))
     }
 
-    pub(super) fn start(&self, docker: &Command, context: &BackupContext) -> Result<(), BackupError> {
+    pub(super) fn start(&self, docker: &Command, context: &BackupContext) -> Result<(), String> {
         let Some(start) = self.start_command(docker) else { return Ok(()) };
-        context.stream("restart the containers that were running", &start, &mut io::sink()).map(drop)
+        context.stream("restart the containers that were running", &start, &mut io::sink()).map(drop).map_err(|error| {
+            format!(
+                "containers that were running did not start again: {error}; to start them, run `{}`",
+                start.describe()
+            )
+        })
     }
 }
 

@@ -110,9 +110,9 @@ impl RestartPlan {
         let error = match (node_failure, container_error) {
             (None, None) => return Ok(()),
             (Some(failure), None) => return Err(failure),
-            (None, Some(error)) => format!("containers that were running did not start again: {error}"),
+            (None, Some(error)) => error,
             (Some(failure), Some(error)) => {
-                format!("{}; containers that were running did not start again: {error}", failure.error)
+                format!("{}; {error}", failure.error)
             }
         };
         Err(RestartFailure { is_engine_down: false, can_retry: false, error })
