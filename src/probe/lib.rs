@@ -82,7 +82,9 @@ mod sqlite;
 mod swarm_state;
 mod text;
 
-pub use by_content::{EMPTY_FACT, damage_probe, database_log_probe, fully_checked_file, is_image_part, means_no_data};
+pub use by_content::{
+    EMPTY_FACT, damage_probe, database_log_probe, fully_checked_file, is_finding_of, is_image_part, means_no_data,
+};
 pub use catalog::{PROBES, find_probe, needs_file, reads_decoded_content};
 pub use checksums::{
     ArchiveFiles, BackupPart, ChecksumComparison, ChecksumReport, EarlyFile, IncidentalLists, is_named_like_list,

@@ -154,8 +154,14 @@ impl RuleEvaluator {
 
         let omitted = self.by_content.omitted();
         evaluation.has_omitted_members = omitted > 0;
-        evaluation.content_findings =
-            content_findings(faulty_members, omitted, &applied, &evaluation.findings, self.depth);
+        evaluation.content_findings = content_findings(
+            faulty_members,
+            omitted,
+            &self.candidates.sets,
+            &applied,
+            &evaluation.findings,
+            self.depth,
+        );
         if evaluation.has_only_vendor_check {
             for finding in evaluation.content_findings.iter_mut().filter(|finding| is_placeholder(finding.code)) {
                 finding.severity = finding.severity.min(Severity::Warning);

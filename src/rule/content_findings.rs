@@ -5,13 +5,15 @@
 //! that are normal for that product. Any other rule can only cap their severity, with the `severity` of its probe.
 
 use std::collections::HashSet;
+use std::sync::Arc;
 
 use veritar_core::code::{self, OnError, Severity};
 use veritar_core::{Depth, Finding, Location, is_skipped_check};
-use veritar_probe::{ContentFault, FaultyMember};
+use veritar_probe::{ContentFault, FaultyMember, is_finding_of};
 
 use crate::evaluator::Claim;
 use crate::roots::RootId;
+use crate::set::RuleSet;
 
 /// Returns the findings for `members`.
 ///
@@ -24,6 +26,7 @@ use crate::roots::RootId;
 pub(crate) fn content_findings(
     members: Vec<FaultyMember<Vec<Claim>>>,
     omitted: u64,
+    sets: &[Arc<RuleSet>],
     applied: &[(usize, RootId)],
     rule_findings: &[Finding],
     depth: Depth,
@@ -41,7 +44,7 @@ pub(crate) fn content_findings(
         // If several rules claim the member, the highest cap applies. An error is thus lowered to a warning only if all
         // of the rules ask for that.
         let capping = if claims.is_empty() { &own_claims } else { &claims };
-        let max_severity = capping.iter().map(|claim| claim.max_severity).max().unwrap_or(Severity::Error);
+        let max_severity = |code| capping.iter().map(|claim| cap(claim, code, sets)).max().unwrap_or(Severity::Error);
         if claims.is_empty() {
             faults.extend(incomplete);
         } else {
@@ -57,7 +60,7 @@ pub(crate) fn content_findings(
                 Some(offset) => format!("{message} (byte {offset} of its content)"),
                 None => message,
             };
-            let severity = severity.unwrap_or(code.severity).min(max_severity);
+            let severity = severity.unwrap_or(code.severity).min(max_severity(code));
             findings.push(Finding::new(code, location.clone(), message).with_severity(severity));
         }
     }
@@ -66,6 +69,14 @@ pub(crate) fn content_findings(
         findings.push(Finding::new(&code::LIMIT_FINDINGS, Location { depth, ..Location::whole() }, message));
     }
     findings
+}
+
+/// Returns the highest severity that a claim allows for a fault. A user's probe lowers only its own findings, whereas a
+/// built-in rule knows that a restore can do without the member.
+fn cap(claim: &Claim, code: &code::Code, sets: &[Arc<RuleSet>]) -> Severity {
+    let rule = sets.get(claim.set).and_then(|set| set.rules.get(claim.rule));
+    let cap = rule.and_then(|rule| rule.max_severity_of(|probe| !claim.is_own || is_finding_of(probe.kind, code)));
+    cap.unwrap_or(Severity::Error)
 }
 
 /// Whether a fault only says that a member is not what its name suggests. The vendor's check accepts that.
@@ -107,6 +118,6 @@ mod tests {
 
     #[test]
     fn omitted_members_are_counted() {
-        assert!(content_findings(Vec::new(), 37, &[], &[], Depth(0))[0].message.contains("37"));
+        assert!(content_findings(Vec::new(), 37, &[], &[], &[], Depth(0))[0].message.contains("37"));
     }
 }

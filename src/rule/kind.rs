@@ -29,6 +29,15 @@ pub(crate) struct Rule {
     pub(crate) is_own: bool,
 }
 
+impl Rule {
+    /// Returns the highest severity that the selected probes allow for their findings, if all of them have a limit.
+    pub(crate) fn max_severity_of(&self, is_selected: impl Fn(&ProbeSpec) -> bool) -> Option<Severity> {
+        let selected = self.kind.probes().iter().filter(|probe| is_selected(probe));
+        let limits: Option<Vec<Severity>> = selected.map(|probe| probe.max_severity).collect();
+        limits?.into_iter().max()
+    }
+}
+
 /// The part of a rule that depends on its kind.
 #[derive(Debug, Clone)]
 pub(crate) enum RuleKind {

@@ -47,6 +47,8 @@ pub(crate) struct ProbedMember<'m> {
     pub(crate) path: &'m [u8],
     pub(crate) offset: u64,
     pub(crate) result: &'m Arc<ProbeResult>,
+    /// A checksum list from a sidecar file has none.
+    pub(crate) probe: Option<&'m ProbeSpec>,
 }
 
 impl ProbeRequest {

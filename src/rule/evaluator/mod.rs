@@ -15,7 +15,6 @@ mod similar_files;
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
-use veritar_core::code::Severity;
 use veritar_core::{ChecksumAlgorithm, Depth, Entry, EntryKind, Limits, Secret, composed, normalized};
 use veritar_io::HeaderStage;
 use veritar_probe::{
@@ -106,8 +105,8 @@ pub(crate) struct Claim {
     /// The index of the rule set.
     pub(crate) set: usize,
     pub(crate) root: RootId,
-    /// The highest severity that the rule allows for faults in the content.
-    pub(crate) max_severity: Severity,
+    /// The index of the rule in its set.
+    pub(crate) rule: usize,
     /// Whether the rule has a probe, and so says what the content must be.
     pub(crate) has_probe: bool,
     /// Whether the user has written the rule.
@@ -127,9 +126,7 @@ impl Claim {
         if rule.matches_foreign_members() {
             return None;
         }
-        let probes = rule.probes();
-        let max_severity = probes.iter().filter_map(|spec| spec.max_severity).min().unwrap_or(Severity::Error);
-        Some(Self { set: matched.set, root, max_severity, has_probe: !probes.is_empty(), is_own: *is_own })
+        Some(Self { set: matched.set, root, rule: index, has_probe: !rule.probes().is_empty(), is_own: *is_own })
     }
 }
 
@@ -461,8 +458,10 @@ impl RuleEvaluator {
         }
 
         self.deliveries += 1;
-        let (member, mut delivery) =
-            (ProbedMember { path, offset, result }, Delivery::new(self.deliveries, &self.limits));
+        let (member, mut delivery) = (
+            ProbedMember { path, offset, result, probe: Some(request.spec()) },
+            Delivery::new(self.deliveries, &self.limits),
+        );
         for ProbedRule { set, root, rule, .. } in &request.rules {
             let (Some(set), Some(Some(roots))) = (self.candidates.sets.get(*set), self.roots.get_mut(*set)) else {
                 continue;

@@ -100,3 +100,22 @@ fn a_probe_for_another_format_does_not_replace_the_check_of_a_single_file() {
         assert!(exit_code == 1 && problems(&record).contains(&damage.to_owned()), "{record}");
     }
 }
+
+#[test]
+fn the_severity_of_a_probe_lowers_only_its_own_findings() {
+    let shell = with_corpus("for kind in sql db; do tar -cf $kind.tar -C corpus/bad shop-cut.$kind; done");
+    let lowered = |kind| format!("{{ kind = '{kind}', severity = 'warning' }}");
+    for (archive, probes, expected) in [
+        ("sql.tar", lowered("text"), "error sql/truncated-dump"),
+        ("sql.tar", format!("[{}, 'sql-dump']", lowered("text")), "error sql/truncated-dump"),
+        ("db.tar", lowered("sql-dump"), "error sqlite/truncated"),
+        ("db.tar", format!("[{}, 'sqlite']", lowered("text")), "error sqlite/truncated"),
+        ("sql.tar", lowered("sql-dump"), "warning sql/truncated-dump"),
+        ("db.tar", lowered("sqlite"), "warning sqlite/truncated"),
+    ] {
+        shell.write("own.toml", format!("[[entry]]\npath = '*'\nprobe = {probes}").as_bytes());
+        let (exit_code, record) = verify(&shell, &format!("{archive} --rules own.toml"));
+        assert!(problems(&record).contains(&expected.to_owned()), "{probes}: {record}");
+        assert_eq!(exit_code, i32::from(expected.starts_with("error")), "{probes}");
+    }
+}
