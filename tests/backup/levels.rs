@@ -392,23 +392,42 @@ fn held_increment(mishap: &str) -> Shell {
 
 #[test]
 fn a_held_increment_keeps_its_chain_without_its_receipt_or_its_name() {
-    for (mishap, problem) in [
-        ("truncate -s 100 $receipt", "has no valid receipt"),
-        ("rm $receipt", "has no valid receipt"),
-        ("rename b/$held*", "has no valid receipt"),
-        ("rename b/$held", "is missing"),
-        ("rename b/$held $receipt; rm b/$held.hold", "is missing"),
+    for (mishap, is_chain_known) in [
+        ("truncate -s 100 $receipt", false),
+        ("rm $receipt", false),
+        ("rename b/$held*", false),
+        ("mv b/$held* .; sed -i '2s|^|../|' chain", false),
+        ("mv b/$held .; sed -i '2s|^|../|' chain", true),
     ] {
         let shell = held_increment(mishap);
         let (_, listing, _) = shell.run("veritar prune b --keep-last 1 2>&1");
-        assert!(listing.contains(&format!("is on hold, but {problem}")), "{mishap}: {listing}");
+        assert_eq!(listing.contains("is on hold, but has no valid receipt"), !is_chain_known, "{mishap}: {listing}");
         shell.ok("for archive in $(cat chain); do tar -C out -xf b/$archive; done; diff -r expected out/site");
     }
 }
 
 #[test]
-fn retention_goes_on_after_a_held_increment_is_deleted_or_released() {
-    for change in ["rm b/$held*", "rename b/$held $receipt; veritar series b --release $held"] {
-        held_increment(change).ok("veritar prune b --keep-last 1 || true; test ! -e b/$(head -1 chain)");
-    }
+fn the_printed_command_releases_a_held_increment_that_was_deleted() {
+    let shell = held_increment("rm b/$held*");
+    let (_, listing, _) = shell.run("veritar prune b --keep-last 1 2>&1");
+    shell.ok(listing.split('`').find(|text| text.contains("--release")).unwrap());
+    shell.ok("veritar prune b --keep-last 1; test ! -e b/$(head -1 chain)");
+}
+
+#[test]
+fn a_deleted_archive_on_hold_does_not_stop_the_retention_of_full_backups() {
+    let shell = Shell::new(
+        "mkdir b site; seq 9 > site/a
+        for n in 1 2 3; do veritar backup command --name site --to b --unencrypted -- tar -c site; done
+        held=$(ls b | grep -v json | head -1); veritar series b --hold $held; rm b/$held*",
+    );
+    assert_eq!(shell.ok("veritar prune b --keep-last 1 >&2; ls b | grep -vc json"), "1\n");
+}
+
+#[test]
+fn the_missing_base_of_a_held_increment_is_reported_and_can_be_put_back() {
+    let shell = held_increment("mv b/$(head -1 chain) .");
+    let (_, listing, _) = shell.run("veritar prune b --keep-last 1 2>&1");
+    assert!(listing.contains("is missing, but an archive on hold builds on it"), "{listing}");
+    assert!(!shell.ok("mv $(head -1 chain) b; veritar prune b --keep-last 1 2>&1").contains("warning"));
 }

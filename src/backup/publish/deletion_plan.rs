@@ -112,6 +112,8 @@ pub struct DeletionPlan<'i> {
     pub obsolete_receipts: Vec<&'i Receipt>,
     /// Archives that differ from their receipts or cannot be read. They are neither counted nor deleted.
     pub suspect: Vec<&'i StoredArchive>,
+    /// Archives that are gone, although a held archive builds on them.
+    pub missing_bases: Vec<&'i Receipt>,
 }
 
 /// Plans which archives of `series` to delete under `policy`.
@@ -193,11 +195,33 @@ pub(super) fn plan_at<'i>(
         plan.kept.push((&archive.receipt, reasons));
     }
     plan.deletions.reverse();
+    let needed_by_holds = needed_by_holds(&archives);
+    plan.keep_bases(&needed_by_holds);
     keep_chains_of_joined_series(&mut plan);
     plan.kept.sort_by_key(|(receipt, _)| receipt.order_in_series());
 
-    add_suspect_and_obsolete(&mut plan, archives);
+    add_suspect_and_obsolete(&mut plan, archives, &needed_by_holds);
     plan
+}
+
+impl DeletionPlan<'_> {
+    fn keep_bases(&mut self, needed: &BTreeSet<&str>) {
+        let cancelled = self.deletions.extract_if(.., |deletion| needed.contains(deletion.receipt.archive.as_str()));
+        self.kept.extend(cancelled.map(|deletion| (deletion.receipt, vec![KeepReason::NeededByIncremental])));
+    }
+}
+
+/// Returns the archives that the held ones build on. The state of the files does not matter, because one that is
+/// missing may be in a safe place, and a damaged one may be repaired.
+fn needed_by_holds<'i>(archives: &[&'i StoredArchive]) -> BTreeSet<&'i str> {
+    let held: BTreeSet<&str> =
+        archives.iter().filter(|archive| archive.is_held).map(|archive| archive.receipt.archive.as_str()).collect();
+    if held.is_empty() {
+        return BTreeSet::new();
+    }
+    let passed: Vec<&Receipt> =
+        archives.iter().map(|archive| &archive.receipt).filter(|receipt| receipt.has_passed()).collect();
+    needed_by(&held, &passed)
 }
 
 /// Cancels the deletion of each archive that a kept one needs, although their sequence numbers are not adjacent.
@@ -205,9 +229,7 @@ fn keep_chains_of_joined_series(plan: &mut DeletionPlan<'_>) {
     let mut receipts: Vec<&Receipt> = plan.kept.iter().map(|(receipt, _)| *receipt).collect();
     let kept = receipts.iter().map(|receipt| receipt.archive.as_str()).collect();
     receipts.extend(plan.deletions.iter().map(|deletion| deletion.receipt));
-    let needed = needed_by(&kept, &receipts);
-    let cancelled = plan.deletions.extract_if(.., |deletion| needed.contains(deletion.receipt.archive.as_str()));
-    plan.kept.extend(cancelled.map(|deletion| (deletion.receipt, vec![KeepReason::NeededByIncremental])));
+    plan.keep_bases(&needed_by(&kept, &receipts));
 }
 
 /// Returns the chain of each counted archive. A full backup that is missing or damaged still begins a chain, because
@@ -219,12 +241,19 @@ fn chains_of_counted<'i>(archives: &[&'i StoredArchive]) -> Vec<Rc<Chain<'i>>> {
 }
 
 /// Adds the archives whose files are suspect or missing to `plan`. Its list of kept archives must be complete.
-fn add_suspect_and_obsolete<'i>(plan: &mut DeletionPlan<'i>, archives: Vec<&'i StoredArchive>) {
+fn add_suspect_and_obsolete<'i>(
+    plan: &mut DeletionPlan<'i>,
+    archives: Vec<&'i StoredArchive>,
+    needed_by_holds: &BTreeSet<&str>,
+) {
     let oldest_kept = plan.kept.first().map(|(receipt, _)| receipt.order_in_series());
     for archive in archives {
         match archive.condition {
             StoredFileState::Damaged | StoredFileState::Mismatched | StoredFileState::Unverifiable(_) => {
                 plan.suspect.push(archive);
+            }
+            StoredFileState::Missing if needed_by_holds.contains(archive.receipt.archive.as_str()) => {
+                plan.missing_bases.push(&archive.receipt);
             }
             StoredFileState::Missing => {
                 let is_older = oldest_kept.is_some_and(|oldest| archive.receipt.order_in_series() < oldest);

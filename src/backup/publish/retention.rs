@@ -336,6 +336,12 @@ impl Pruner {
             expired.beyond_policy.push(kept);
         }
 
+        for receipt in &plan.missing_bases {
+            expired.warnings.push(format!(
+                "{} is missing, but an archive on hold builds on it; put it back, or end the hold",
+                escaped_path(&path_of(receipt))
+            ));
+        }
         for archive in &plan.suspect {
             let path = path_of(&archive.receipt);
             match &archive.condition {

@@ -5,7 +5,7 @@
 use std::collections::BTreeSet;
 use std::path::Path;
 
-use veritar_core::escaped_path;
+use veritar_core::{escaped_message, escaped_path, shell_quoted};
 use veritar_verify::{has_archive_suffix, par2_base};
 
 use super::receipts::StoredReceipts;
@@ -39,32 +39,26 @@ impl StoredReceipts {
 
     /// Explains why it is unknown which archives a held one builds on, if that is the case.
     pub(super) fn unknown_held_chain(&self, directory: &Path) -> Option<String> {
-        let path_of = |name: &str| escaped_path(&directory.join(name)).to_string();
-        if let Some(held) = self.names.iter().find(|name| self.is_held(name) && self.lacks_receipt(name)) {
-            return Some(format!(
-                "{} is on hold, but has no valid receipt that says which archives it builds on; restore its receipt, \
-                 or move it away together with those archives",
-                path_of(held)
-            ));
-        }
-
-        let missing = self.missing_held_increment()?;
-        let unmanaged = self.names.iter().find(|name| self.is_archive(name) && self.lacks_receipt(name))?;
+        let hold_files = self.names.iter().filter_map(|name| names::held_archive_of(name));
+        let mut all_held = self.decisions.held.keys().map(String::as_str).chain(hold_files);
+        let held =
+            all_held.find(|name| self.lacks_receipt(name) && (self.has_file(name) || self.may_be_in_chain(name)))?;
         Some(format!(
-            "{} is on hold, but is missing, and may have been renamed to {}; restore its name and its receipt, or end \
-             the hold with `veritar series --release`",
-            path_of(missing),
-            path_of(unmanaged)
+            "{} is on hold, but has no valid receipt that says which archives it builds on; restore {}, or run \
+             `veritar series {} --release {}`",
+            escaped_path(&directory.join(held)),
+            escaped_message(&names::receipt(held)),
+            escaped_message(&shell_quoted(&directory.to_string_lossy())),
+            escaped_message(&shell_quoted(held)),
         ))
     }
 
-    /// Returns a held archive that is missing, and is not known to be a full backup.
-    fn missing_held_increment(&self) -> Option<&str> {
-        let is_full =
-            |name: &str| self.receipts.iter().any(|receipt| receipt.archive == name && !receipt.may_be_incremental());
-        let hold_files = self.names.iter().filter_map(|name| names::held_archive_of(name));
-        let mut held = self.decisions.held.keys().map(String::as_str).chain(hold_files);
-        held.find(|name| !self.has_file(name) && !is_full(name))
+    /// Returns whether an archive, of which only the name is known, may belong to a job that makes increments.
+    fn may_be_in_chain(&self, name: &str) -> bool {
+        let mut in_chains =
+            self.receipts.iter().filter(|receipt| receipt.any_chain().is_some() || receipt.may_be_incremental());
+        let before_digits = name.split(|character: char| character.is_ascii_digit()).next().unwrap_or_default();
+        in_chains.any(|receipt| !has_time_suffix(name) || receipt.archive.starts_with(before_digits))
     }
 
     /// Returns whether the receipt of an archive is missing or invalid. One that cannot be read does not count: it
