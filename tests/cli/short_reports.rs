@@ -217,3 +217,20 @@ fn a_restore_names_what_it_lacks_before_its_first_change() {
         format!("PATH=$PWD/stub:$PATH veritar restore {}/cluster/swarm-* --yes --work-dir w", corpus().display());
     shell.fails(&restore, 1, &["`systemctl`, which this machine does not have"]);
 }
+
+#[test]
+fn advice_for_a_path_into_an_inner_archive_can_be_followed() {
+    let shell =
+        Shell::new("mkdir etc; seq 9 > etc/app.yml; seq 8 > top; tar -czf in.tgz etc; tar -cf o.tar in.tgz top");
+    let advice = |path: &str| shell.run(&format!("veritar cat o.tar '{path}'")).2.lines().last().unwrap().to_owned();
+    shell.ok(&format!("{}; diff -r etc restored/etc", advice("in.tgz!etc")));
+    shell.ok(&format!("veritar cat o.tar {} | cmp - etc/app.yml", advice("in.tgz!etc/ap.yml")));
+
+    for (arguments, exit_code, hint) in [
+        ("--salvage", 2, "veritar cat"),
+        ("--exclude 'in.tgz!etc/app.yml'", 2, "leave out its name"),
+        ("top", 1, "one command for each archive"),
+    ] {
+        shell.fails(&format!("veritar extract o.tar --to out 'in.tgz!etc' {arguments}"), exit_code, &[hint]);
+    }
+}

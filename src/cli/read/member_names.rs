@@ -57,10 +57,16 @@ impl MemberNames {
             false
         })?;
 
+        let archives: BTreeSet<Option<&Vec<u8>>> =
+            all.iter().map(|one| one.inner_archive.as_ref().filter(|_| !one.is_path)).collect();
+        let archive = match archives.first() {
+            Some(only) if archives.len() == 1 => *only,
+            _ => {
+                output::print_note("the paths lead into different archives; run one command for each archive");
+                None
+            }
+        };
         let mut resolved = self.clone();
-        let archive = all.first().and_then(|first| first.inner_archive.as_ref());
-        let archive =
-            if all.iter().all(|one| !one.is_path && one.inner_archive.as_ref() == archive) { archive } else { None };
         resolved.inside.extend(archive.cloned());
         for (path, candidates) in resolved.paths.iter_mut().zip(&all).filter(|(_, candidates)| !candidates.is_path) {
             if let Some(archive) = archive {

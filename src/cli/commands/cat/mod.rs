@@ -149,33 +149,38 @@ pub(crate) fn run(args: &Cat) -> Result<Exit, CliError> {
         return Ok(exit);
     }
 
+    // Suggested paths must begin with the inner archives that the typed one has named.
+    let named_archives = names.inside.iter().skip(args.reading.inside.len());
+    let prefix: Vec<u8> = named_archives.flat_map(|archive| [archive, b"!".as_slice()].concat()).collect();
     let problem = if writer.matches == 0 {
-        format!("{} has no member {path}; `veritar list` shows all members", escaped(archive_name.as_bytes()))
+        let archive_name = if prefix.is_empty() { archive_name } else { args.archive.name().to_string() };
+        let list = if may_lead_into_archive(member) { "veritar list --nested" } else { "veritar list" };
+        format!("{} has no member {path}; `{list}` shows all members", escaped(archive_name.as_bytes()))
     } else if writer.directory.is_some() {
         format!("{path} is a directory, and `veritar cat` writes only files")
     } else {
-        let advice = writer
-            .hard_link
-            .map(|target| format!("; it is a hard link to {}, so use that path instead", escaped(&target)));
+        let advice = writer.hard_link.map(|target| {
+            format!("; it is a hard link to {}, so use that path instead", escaped(&[&prefix[..], &target].concat()))
+        });
         format!("{path} is not a regular file and has no content{}", advice.unwrap_or_default())
     };
     output::print_error(&problem);
     if writer.matches == 0 {
-        print_similar(&writer.similar);
+        print_similar(&writer.similar, &prefix);
     }
     if let Some(directory) = writer.directory {
-        print_extraction(&args.archive, &args.volumes, &args.reading, &directory);
+        print_extraction(&args.archive, &args.volumes, &args.reading, &[prefix, directory].concat());
     }
     Ok(exit.or_not_found())
 }
 
-fn print_similar(similar: &SimilarPaths) {
+fn print_similar(similar: &SimilarPaths, prefix: &[u8]) {
     if similar.is_empty() {
         return;
     }
     output::print_note("these members have similar paths:");
     for path in similar.best() {
-        output::print_message(&format!("  {}", listed_name(path)));
+        output::print_message(&format!("  {}", listed_name(&[prefix, path].concat())));
     }
     if similar.omitted() > 0 {
         output::print_message(&format!("  and {} more", similar.omitted()));

@@ -201,6 +201,18 @@ impl ExtractArgs {
         Err(CliError::Usage(problem.to_owned()))
     }
 
+    /// Refuses the options that would have no effect on an inner archive that a PATH leads into.
+    fn check_for_inner_archive(&self) -> Result<(), CliError> {
+        let problem = if self.salvage {
+            "--salvage does not reach into an inner archive; write that out with `veritar cat`, and salvage the file"
+        } else if self.only.iter().chain(&self.exclude).any(|pattern| pattern.replace("[!", "").contains('!')) {
+            "--only and --exclude take paths within the inner archive; leave out its name and the `!`"
+        } else {
+            return Ok(());
+        };
+        Err(CliError::Usage(problem.to_owned()))
+    }
+
     /// Whether the paths are exactly the other parts of the archive, as in `veritar extract backup.tgz.*`.
     fn are_paths_parts(&self) -> bool {
         if self.archive.file().is_none() || !self.paths.first().is_some_and(|path| Path::new(path).is_file()) {
@@ -280,6 +292,9 @@ pub(crate) fn run(args: &ExtractArgs, typed: &[OsString]) -> Result<Exit, CliErr
     while args.increments.is_empty() && result.as_ref().is_ok_and(Finished::lacks_only_members) {
         let names = MemberNames { inside: options.inside.clone(), paths: options.paths.clone() };
         let Some(MemberNames { inside, paths }) = names.resolved(&files, &options.read, &mut secrets)? else { break };
+        if inside != options.inside {
+            args.check_for_inner_archive()?;
+        }
         (options.inside, options.paths, options.read.progress) = (inside, paths, Arc::default());
         result = extract(&options, &mut secrets);
     }
