@@ -282,6 +282,7 @@ fn a_cancelled_run_is_reported() {
     assert!(send_signal("TERM", child.id()));
     let output = child.wait_with_output().unwrap();
     assert_eq!(output.status.code(), Some(143), "{}", text(&output));
+    assert!(text(&output).contains("run it again when ready"), "{}", text(&output));
     assert!(read(&machine, "variables").contains("VERITAR_EXIT_CODE=143\n"));
     let (first, _, log) = monitor.requests(2)[1].clone();
     assert_eq!((first, log.as_str()), (format!("POST /{UUID}/fail HTTP/1.1"), "stop start "));

@@ -4,6 +4,7 @@ use std::fs;
 use std::os::unix::fs::{MetadataExt as _, PermissionsExt as _, chown};
 
 use support::launch::tool;
+use support::shell::Shell;
 use support::{NOBODY, Need, as_nobody, has_root, programs, skip};
 use veritar_backup::{Retention, StoredReceipts, TargetDirectory};
 use veritar_verify::HashAlgorithms;
@@ -84,4 +85,18 @@ fn leftovers_are_removed_from_a_file_server_that_changes_their_owner() {
     let leftovers = leftovers.unwrap();
     assert_eq!((owner, leftovers.len(), leftovers[0].kept), (NOBODY, 1, None));
     assert_eq!(left, [LOCK]);
+}
+
+#[test]
+fn a_backup_warns_about_a_receipt_that_it_cannot_read() {
+    if !has_root() || !programs(&["setpriv"]) {
+        return;
+    }
+    let shell = Shell::new(
+        "mkdir b site; seq 9 > site/a
+        veritar backup command --name other --to b --unencrypted -- tar -c site; chmod 0 b/*.manifest.json",
+    );
+    let output = shell.ok("setpriv --bounding-set=-dac_override,-dac_read_search --inh-caps=-all \
+        veritar backup command --name own --to b --unencrypted -- tar -c site 2>&1");
+    assert!(output.contains("some receipts are unreadable (1 in total)"), "{output}");
 }

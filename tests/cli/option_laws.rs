@@ -133,6 +133,10 @@ fn asking_for_more_never_checks_less() {
             line += &format!(" --{name} {value}");
             let after = result(&shell, &line);
             assert!(before.0 == 0 || after.0 != 0, "{line}");
+            // That no rules match is no longer true once a rule file applies.
+            if name.starts_with("rules") {
+                before.1.remove("rules/none-fit");
+            }
             // These make the newest archive unusable, which replaces the findings about its size.
             let changes_condition = ["certificate", "digest", "checksums"].contains(&name);
             assert!(changes_condition || before.1.is_subset(&after.1), "{line}: {before:?} {after:?}");

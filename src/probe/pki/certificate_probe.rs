@@ -10,7 +10,6 @@ use veritar_core::{hex, to_usize};
 
 use super::certificate::Certificate;
 use super::content_type::{self, ContentType};
-use super::der::{DerReader, SEQUENCE};
 use super::name::format_time;
 use super::pem::{PemBlock, PemItem, PemReader};
 use super::signature::SignatureCheck;
@@ -231,9 +230,6 @@ impl CertificateChecker {
 
     fn read_der(&mut self, content: &[u8]) {
         let content_type = ContentType::detect(content);
-        if let Err(error) = DerReader::new(content).expect(SEQUENCE, "certificate") {
-            return self.add_fault(&code::CERTIFICATE_DAMAGED, error.offset, error.message);
-        }
         if !matches!(content_type, ContentType::Certificate | ContentType::Unknown) {
             return self.report_no_certificate(&format!("{} in DER", content_type.name()));
         }

@@ -1,13 +1,21 @@
 //! Long checksum lists, and many of them.
 
+use std::io::Write as _;
+
 use serde_json::json;
 use sha2::{Digest as _, Sha256};
 use support::by_tier;
 use support::shell::Shell;
 use veritar_core::hex;
-use veritar_testkit::gzip;
 
 use super::{OLD, file, findings, report};
+
+/// Compresses at the fastest level, because the best one takes minutes for millions of headers.
+fn gzip(bytes: &[u8]) -> Vec<u8> {
+    let mut encoder = flate2::write::GzEncoder::new(Vec::new(), flate2::Compression::fast());
+    encoder.write_all(bytes).unwrap();
+    encoder.finish().unwrap()
+}
 
 fn path(number: usize) -> String {
     format!("archive/scans/{:04}/incoming-invoice-{number:08}.txt", number / 1000)
