@@ -148,7 +148,7 @@ impl RuleSet {
         self.lineage().any(|set| matches!(set.id(), "ucp" | "dtr"))
     }
 
-    /// Whether a rule checks the file at `path` with the probe for its format, and with options or severities of its own.
+    /// Whether a rule has the probe for the format of the file at `path`, with options or severities of its own.
     fn adjusts_check_of(&self, path: &[u8]) -> bool {
         let lowers_severities = self.lowered_severities().next().is_some();
         let rules = self.entries().filter(|(.., entry)| entry.paths.iter().any(|pattern| pattern.matches_name(path)));
