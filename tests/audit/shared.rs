@@ -79,7 +79,7 @@ fn merged_results_equal_those_of_one_run() {
     assert_eq!(report(&merged), alone);
 
     // Results count only for the options that they were found with.
-    let (code, other) = report(&[&merged[..], &["--fail-on", "warning"]].concat());
+    let (code, other) = report(&[&merged[..], &["--archive-hash", "blake3"]].concat());
     assert_eq!((code, other["missing"].as_array().unwrap().len()), (4, count));
 }
 

@@ -108,6 +108,10 @@ fn a_draft_keeps_healthy_nights_silent_and_reports_a_stopped_job() {
     assert!(wrong.is_empty(), "{}", wrong.join("\n"));
 }
 
+/// The seeds of the jobs that are known to change their name. In the first, `23May26` has two readings. In the others,
+/// an hour after an unusual date is part of the name for as long as it stays the same.
+const RENAMED_JOBS: [u64; 3] = [213, 329, 446];
+
 #[test]
 fn inferred_names_stay_the_same() {
     let names =
@@ -117,7 +121,7 @@ fn inferred_names_stay_the_same() {
     for (seed, first, audit) in regular_jobs().filter(|(_, first, _)| !first.description.contains("VERSION")) {
         let later = next_nights(seed, &first).map(|night| names(&audit_of(&night, &[])));
         let all: BTreeSet<Vec<String>> = later.filter(|names| names.len() == audit.series.listed.len()).collect();
-        if all.len() > 1 {
+        if (all.len() > 1) != RENAMED_JOBS.contains(&seed) {
             wrong.push(format!(
                 "{}: {:?}",
                 first.description,
@@ -125,8 +129,7 @@ fn inferred_names_stay_the_same() {
             ));
         }
     }
-    // One simulated layout is known to change its name: in a copy of monthly files, `23May26` has two readings.
-    assert!(wrong.len() <= by_tier(0, 1), "{}", wrong.join("\n"));
+    assert!(wrong.is_empty(), "{}", wrong.join("\n"));
 }
 
 #[test]

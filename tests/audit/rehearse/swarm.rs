@@ -142,7 +142,7 @@ fn spoiled_backups_fail() {
     ];
     for (missing, is_log_moved, code) in cases.into_iter().step_by(by_tier(3, 1)) {
         let is_kept = |path: &&String| !path.starts_with(missing) && !path.is_empty() && !path.ends_with('/');
-        let tar = files.keys().filter(is_kept).fold(Tarball::default().file("any", b""), |tar, path| {
+        let tar = files.keys().filter(is_kept).fold(Tarball::default().file("any", b"content"), |tar, path| {
             let name = if is_log_moved { other_folder(path) } else { path.clone() };
             tar.file(&format!("swarm/{name}"), &files[path])
         });
