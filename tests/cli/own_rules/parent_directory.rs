@@ -57,3 +57,18 @@ fn the_steps_give_the_product_the_original_members() {
         assert_result(&shell, "received.tar", 0, &[]);
     }
 }
+
+#[test]
+fn a_rule_file_can_make_a_parent_or_an_empty_member_an_error() {
+    let shell = with_corpus(
+        "mkdir export; tar -C export -xf corpus/good/ucp-2.0.tar.gz; tar -cf parent.tar export
+        touch marker; seq 9 > data; tar -cf empty.tar marker data",
+    );
+    for (archive, rules, code) in [
+        ("parent.tar", "extends = 'ucp-2.0'", "rule/parent-directory"),
+        ("empty.tar", "[[entry]]\npath = 'marker'", "rule/empty"),
+    ] {
+        shell.write("own.toml", format!("{rules}\n[severity]\n'{code}' = 'error'").as_bytes());
+        assert_result(&shell, &format!("{archive} --rules own.toml"), 1, &[&format!("error {code}")]);
+    }
+}

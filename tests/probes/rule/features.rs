@@ -313,6 +313,10 @@ fn severities_are_applied_or_refused_for_every_code() {
         if code == &&code::TAR_ZEROS_AT_END {
             continue;
         }
+        // These need other archives, and are tested in `cli/own_rules`.
+        if [&code::RULE_PARENT_DIRECTORY, &code::RULE_EMPTY].contains(code) {
+            continue;
+        }
         let is_of_the_reader =
             code.is_fixed() || ["nested/container", "nested/member-missing", "nested/member-twice"].contains(&code.id);
         for severity in Severity::ALL {
