@@ -77,10 +77,10 @@ fn runs_share_an_audit_through_a_store() {
         // For each archive one that reads it, and two that write its result; or one that reads a result.
         let mut requests = proxy.requests();
         requests.retain(|request| !request.contains("list-type=2"));
-        // The other files in the folder are read once, too, to see that they are no archives.
+        // Only the first run reads the other files in the folder.
         let before = requests.len();
         requests.retain(|request| !request.ends_with(".expect"));
-        assert_eq!(before - requests.len(), count);
+        assert_eq!(before - requests.len(), expected);
         let each = if expected > 0 { 3 } else { 1 };
         // The history and the catalog get up to two files each. A key or a failed archive adds a few requests.
         let before = requests.len();
