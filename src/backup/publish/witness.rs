@@ -260,15 +260,15 @@ impl<'a> WitnessConditions<'a> {
             loss.since.is_some_and(|since| newer.narrowed_at() == Some(since))
                 && acceptance.is_some_and(|acceptance| acceptance.covers_omission(loss))
         };
-        // An earlier release may not have noticed that its backup lacks a database.
+        // A backup may lack an item without listing it: an earlier release has missed some databases, and a narrower
+        // job leaves the losses of its first night to a wider one for as long as that runs.
         let later = self
             .compared
             .last()
             .filter(|last| last.is_of_job(newer))
             .into_iter()
             .flat_map(|last| last.protected_losses());
-        let found_later =
-            later.filter(|loss| loss.is_severe && loss.last.archive == old.archive && loss.began() <= newer.created);
+        let found_later = later.filter(|loss| loss.last.archive == old.archive && loss.began() <= newer.created);
         let mut losses =
             self.with_losses(newer).protected_losses().chain(found_later).filter(|loss| !is_accepted_omission(loss));
         let may_have_item = |loss: &Loss| {

@@ -93,3 +93,17 @@ fn an_accepted_loss_does_not_give_up_the_remaining_files() {
         nightly, nightly, weekly toggles vault.kdbx, nightly toggles vault.kdbx, nightly, nightly, nightly",
     );
 }
+
+/// A disk fails in the night in which the scope changes. The old scope returns once, and then lapses.
+#[test]
+fn a_backup_that_has_left_a_loss_to_another_job_does_not_replace_the_last_copy() {
+    play(
+        [
+            Retention { weekly: 2, within_days: 1, ..Retention::default() },
+            Retention { last: 1, daily: 2, weekly: 2, ..Retention::default() },
+        ],
+        "nightly accepting, disk mnt/cache/appdata, nightly toggles media, nightly toggles keys, nightly,
+        nightly toggles media, nightly toggles keys, nightly, nightly toggles media, nightly, nightly silenced,
+        nightly silenced, weekly, weekly silenced, weekly, weekly, weekly prunes",
+    );
+}
