@@ -43,6 +43,8 @@ pub(super) struct Extensions {
     pub(super) local: Overrides,
     /// The values from `g` headers, which apply to all following members.
     pub(super) global: Overrides,
+    /// Whether an earlier header has shown that the archive is in pax format.
+    pub(super) is_pax_archive: bool,
 }
 
 /// Values from extension headers.

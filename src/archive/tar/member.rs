@@ -54,9 +54,10 @@ pub(super) struct PayloadLayout {
 pub(super) fn payload_layout(
     header: RawHeader<'_>,
     path: &[u8],
-    overrides: &Overrides,
+    extensions: &Extensions,
     report: &mut dyn FnMut(AnomalyKind),
 ) -> Result<PayloadLayout, AnomalyKind> {
+    let overrides = &extensions.local;
     let header_size = size_in_header(header, overrides, report)?;
     let size = overrides.size.unwrap_or(header_size);
 
@@ -86,7 +87,7 @@ pub(super) fn payload_layout(
             }
             0
         }
-        EntryKind::Hardlink if size > 0 && overrides.size.is_none() => {
+        EntryKind::Hardlink if size > 0 && !may_link_have_payload(header, extensions) => {
             report(AnomalyKind::OldLinkWithSize(size));
             let readers = if header.dialect() == Dialect::V7 { V7_LINK_READERS } else { LINK_READERS };
             alternate = Some(AlternateSize { bytes: size, readers, is_known: false });
@@ -119,6 +120,12 @@ pub(super) fn payload_layout(
         report(AnomalyKind::SparseMap(SparseMapError::NotAFile));
     }
     Ok(PayloadLayout { kind, size: real_size.unwrap_or(stored_size), stored_size, real_size, alternate })
+}
+
+/// Whether a hard link can have a payload, which only the pax format allows. bsdtar overwrites the target with it.
+fn may_link_have_payload(header: RawHeader<'_>, extensions: &Extensions) -> bool {
+    let is_in_pax_format = extensions.is_pax_archive && header.dialect() != Dialect::V7;
+    is_in_pax_format || extensions.local.size.is_some()
 }
 
 /// Parses the size field. An invalid field is read as 0 if a pax header overrides it, and is an error otherwise.
@@ -291,7 +298,7 @@ pub(super) fn build_entry<'a>(
     limits: &Limits,
     report: &mut dyn FnMut(AnomalyKind),
 ) -> Entry<'a> {
-    let Extensions { local, global } = extensions;
+    let Extensions { local, global, .. } = extensions;
     let mode = number_or_zero("mode", header.mode(), report);
     // Negative IDs exist: some systems write `nobody` as -2.
     let uid = number_or_zero("uid", header.uid(), report).cast_unsigned();

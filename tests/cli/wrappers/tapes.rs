@@ -32,7 +32,10 @@ fn padding_after_openssl_needs_an_inner_checksum() {
 }
 
 fn header(name: &str, kind: EntryType, size: u64) -> Vec<u8> {
-    let mut header = Header::new_gnu();
+    fill(Header::new_gnu(), name, kind, size)
+}
+
+fn fill(mut header: Header, name: &str, kind: EntryType, size: u64) -> Vec<u8> {
     header.set_path(name).unwrap();
     header.set_entry_type(kind);
     if kind == EntryType::Link {
@@ -63,5 +66,24 @@ fn a_hard_link_may_state_a_size_that_hides_nothing() {
             shell
                 .ok("rm -rf own tar; mkdir tar; tar -xf a.tar -C tar; veritar extract a.tar --to own; diff -r own tar");
         }
+    }
+}
+
+#[test]
+fn a_hard_link_with_a_size_fails_where_bsdtar_overwrites_its_target() {
+    if !programs(&["bsdtar"]) {
+        return;
+    }
+    let ustar = |name, kind, size| fill(Header::new_ustar(), name, kind, size);
+    let file = |name| [ustar(name, EntryType::Regular, 512), vec![b'x'; 512]].concat();
+    let mut pax_header = [ustar("pax", EntryType::XHeader, 13), b"13 mtime=1.5\n".to_vec()].concat();
+    pax_header.resize(1024, 0);
+
+    let shell = Shell::new("head -c 512 /dev/zero | tr '\\0' x > original");
+    for (start, exit) in [(Vec::new(), 0), (pax_header, 1)] {
+        let link = ustar("b", EntryType::Link, 512);
+        shell.write("a.tar", &[start, file("a"), link, file("c"), vec![0; 1024]].concat());
+        assert_eq!(shell.run("rm -f a b c; bsdtar -xf a.tar 2> log || true; cmp a original").0, exit);
+        assert!(shell.fails("veritar verify --verbose --allow-unknown a.tar", exit, &[]).contains("link-with-size"));
     }
 }

@@ -34,7 +34,7 @@ impl Parser {
         let layout = {
             let path = if is_joined { &self.joined_path } else { name };
             let path = self.extensions.local.path.value().unwrap_or(path);
-            payload_layout(header, path, &self.extensions.local, &mut |kind| header_anomalies.push(kind))
+            payload_layout(header, path, &self.extensions, &mut |kind| header_anomalies.push(kind))
         };
         let layout = match layout {
             Ok(layout) => layout,

@@ -294,6 +294,8 @@ impl Parser {
         if let Some(byte) = header.invalid_checksum_byte() {
             self.report(self.offset, AnomalyKind::InvalidNumber("checksum", NumberError::TrailingByte(byte)));
         }
+        // bsdtar also counts an access control list of Solaris.
+        self.extensions.is_pax_archive |= matches!(header.typeflag(), b'x' | b'X' | b'g' | b'A');
         match ExtensionKind::of(header.typeflag()) {
             Some(kind) => self.read_extension(input, at_end, header, kind, earlier_anomalies),
             None => self.read_member(input, at_end, header),

@@ -29,7 +29,7 @@ use super::{Node, Readers, Restored, Tree, expected_tree};
 const CONFLICTS: [&str; 4] = ["entry/duplicate", "entry/through-link", "entry/kind-changed", "entry/link-outside"];
 
 /// Seeds that found a defect.
-const FOUND: [u64; 1] = [3316];
+const FOUND: [u64; 2] = [3316, 10429];
 
 #[derive(Debug, Default)]
 struct Counts {
