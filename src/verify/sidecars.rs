@@ -8,6 +8,7 @@
 use std::io::{self, Read as _};
 use std::sync::Arc;
 
+use veritar_archive::SingleFile;
 use veritar_core::code::{self, Code};
 use veritar_core::{Entry, EntryKind, Finding, Location};
 use veritar_io::{ArchivePath, CHUNK_BYTES};
@@ -130,8 +131,10 @@ fn wanted_files(evaluator: &mut RuleEvaluator, archive: &ArchivePath) -> Vec<Wan
     let archive_name = archive.file_name().unwrap_or_default();
     let only_top_level_name = evaluator.only_top_level_name();
     let file_name = |path: &[u8]| match only_top_level_name.and_then(|member| path.strip_prefix(member)) {
-        Some(suffix) => format!("{archive_name}{}", String::from_utf8_lossy(suffix)),
-        None => String::from_utf8_lossy(path).into_owned(),
+        Some(suffix) if LOGS.iter().any(|(log_suffix, ..)| log_suffix.as_bytes() == suffix) => {
+            format!("{archive_name}{}", String::from_utf8_lossy(suffix))
+        }
+        _ => String::from_utf8_lossy(path).into_owned(),
     };
     paths.into_iter().map(|path| WantedFile { name: file_name(path), path: path.to_vec() }).collect()
 }
@@ -169,9 +172,12 @@ pub(crate) fn add_members(
             let input = ProbeInput { path: &path, size, settings: &spec.settings, limits, restore_time: None };
             probes.push((spec.kind.start)(&input));
         }
-        // A probe that finds all damage makes the general content check unnecessary.
-        let is_covered_by_probes = requests.iter().any(|request| fully_checked_file(request.spec().kind).is_some());
-        if !is_covered_by_probes && options.judged_content.matches(&path) {
+        // The probe of a rule reads a log together with its database. Any other file is checked like a member.
+        let log = LOGS.iter().find(|(suffix, ..)| name.ends_with(suffix));
+        let has_sqlite_probe =
+            requests.iter().any(|request| fully_checked_file(request.spec().kind) == Some(SingleFile::Sqlite));
+        let is_probed_log = log.is_some() && has_sqlite_probe;
+        if !is_probed_log && options.judged_content.matches(&path) {
             content_check.begin(&path, size);
         }
 
@@ -200,7 +206,7 @@ pub(crate) fn add_members(
             let has_changes = result.evidence.iter().any(|evidence| matches!(evidence, Evidence::DatabasePart(_)));
             let is_non_empty_log = size > 0 && name.ends_with("-wal");
             has_unread_log |= is_non_empty_log && !has_changes;
-            if has_changes && let Some((_, code, message)) = LOGS.iter().find(|(suffix, ..)| name.ends_with(suffix)) {
+            if has_changes && let Some((_, code, message)) = log {
                 findings.push(Finding::new(code, Location::whole(), *message));
             }
             evaluator.add_probe_result(&request, &path, 0, &result);

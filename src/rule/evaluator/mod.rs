@@ -359,14 +359,17 @@ impl RuleEvaluator {
     }
 
     /// Returns the name patterns of the archive's sidecar files. They come from the rule sets that recognise the
-    /// archive.
+    /// archive, and from the user's files that need no detection.
     pub fn sidecar_patterns(&self) -> SidecarPatterns {
-        let is_in_use = |(set, roots): &(&Arc<RuleSet>, &Option<Roots>)| {
-            roots.iter().flat_map(Roots::states).any(|state| is_recognised(set, state))
-        };
-        let sets = self.candidates.sets.iter().zip(&self.roots).filter(is_in_use);
-        let entries = sets.flat_map(|(set, _)| set.entries()).filter(|(.., entry)| entry.may_be_sidecar);
-        SidecarPatterns(entries.flat_map(|(.., entry)| entry.paths.iter().cloned()).collect())
+        let mut patterns = Vec::new();
+        for (index, (set, roots)) in self.candidates.sets.iter().zip(&self.roots).enumerate() {
+            let is_own_choice = set.is_from_user() && self.candidates.needs_no_detection(index);
+            if is_own_choice || roots.iter().flat_map(Roots::states).any(|state| is_recognised(set, state)) {
+                let entries = set.entries().filter(|(.., entry)| entry.may_be_sidecar);
+                patterns.extend(entries.flat_map(|(.., entry)| entry.paths.iter().cloned()));
+            }
+        }
+        SidecarPatterns(patterns)
     }
 
     /// Processes a sidecar file as if it were a member. Unlike a member, it adds neither to the top-level names nor to

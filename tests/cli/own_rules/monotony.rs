@@ -119,3 +119,18 @@ fn the_severity_of_a_probe_lowers_only_its_own_findings() {
         assert_eq!(exit_code, i32::from(expected.starts_with("error")), "{probes}");
     }
 }
+
+#[test]
+fn a_probe_for_another_format_does_not_replace_the_check_of_a_sidecar_file() {
+    let shell = with_corpus("seq 9 > shop; tar -cf site.tar shop; cp corpus/bad/shop-cut.{db,sql} .");
+    for (file, probe, damage) in
+        [("shop-cut.db", "sql-dump", "error sqlite/truncated"), ("shop-cut.sql", "sqlite", "error sql/truncated-dump")]
+    {
+        let entry = format!("[[entry]]\npath = '{file}'\nbeside = true\n");
+        for rules in [entry.clone(), format!("{entry}probe = {{ kind = '{probe}', severity = 'warning' }}")] {
+            shell.write("own.toml", rules.as_bytes());
+            let (exit_code, record) = verify(&shell, "site.tar --rules own.toml");
+            assert!(exit_code == 1 && problems(&record).contains(&damage.to_owned()), "{rules}: {record}");
+        }
+    }
+}
