@@ -227,9 +227,9 @@ fn advice_for_a_path_into_an_inner_archive_can_be_followed() {
     shell.ok(&format!("veritar cat o.tar {} | cmp - etc/app.yml", advice("in.tgz!etc/ap.yml")));
 
     for (arguments, exit_code, hint) in [
-        ("--salvage", 2, "veritar cat"),
         ("--exclude 'in.tgz!etc/app.yml'", 2, "leave out its name"),
         ("top", 1, "one command for each archive"),
+        ("--salvage; diff -r etc out/etc", 0, "veritar cat"),
     ] {
         shell.fails(&format!("veritar extract o.tar --to out 'in.tgz!etc' {arguments}"), exit_code, &[hint]);
     }

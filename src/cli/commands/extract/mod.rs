@@ -201,16 +201,18 @@ impl ExtractArgs {
         Err(CliError::Usage(problem.to_owned()))
     }
 
-    /// Refuses the options that would have no effect on an inner archive that a PATH leads into.
+    /// Reports the options that would have no effect on an inner archive that a PATH leads into.
     fn check_for_inner_archive(&self) -> Result<(), CliError> {
-        let problem = if self.salvage {
-            "--salvage does not reach into an inner archive; write that out with `veritar cat`, and salvage the file"
-        } else if self.only.iter().chain(&self.exclude).any(|pattern| pattern.replace("[!", "").contains('!')) {
-            "--only and --exclude take paths within the inner archive; leave out its name and the `!`"
-        } else {
-            return Ok(());
-        };
-        Err(CliError::Usage(problem.to_owned()))
+        if self.only.iter().chain(&self.exclude).any(|pattern| pattern.replace("[!", "").contains('!')) {
+            let problem = "--only and --exclude take paths within the inner archive; leave out its name and the `!`";
+            return Err(CliError::Usage(problem.to_owned()));
+        }
+        if self.salvage {
+            output::print_note(
+                "--salvage repairs only the outer archive; to salvage the inner one, write it out with `veritar cat`",
+            );
+        }
+        Ok(())
     }
 
     /// Whether the paths are exactly the other parts of the archive, as in `veritar extract backup.tgz.*`.
