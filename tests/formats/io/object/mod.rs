@@ -81,6 +81,10 @@ fn runs_share_an_audit_through_a_store() {
         let before = requests.len();
         requests.retain(|request| !request.ends_with(".expect"));
         assert_eq!(before - requests.len(), expected);
+        // A run searches twice, and reads the list of those files each time. Only the first run writes that list.
+        let before = requests.len();
+        requests.retain(|request| !request.ends_with(".kinds"));
+        assert_eq!(before - requests.len(), if expected > 0 { 3 } else { 2 });
         let each = if expected > 0 { 3 } else { 1 };
         // The history and the catalog get up to two files each. A key or a failed archive adds a few requests.
         let before = requests.len();
