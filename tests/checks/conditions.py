@@ -14,7 +14,8 @@ EFFECT = re.compile(
     r"|\bKeepReason::|\b(Verdict|Overall|Readiness|Self)::(Fail|Inconclusive|NotReady|Undecided)\b"
 )
 DELETING_FILES = re.compile(
-    r"backup/publish/(witness|deletion_plan|keep|retention|recheck|chains)|backup/command/created|archive/unpack/paths"
+    r"backup/publish/(witness|deletion_plan|keep|retention|recheck|chains|holds|failed)"
+    r"|backup/command/created|archive/unpack/paths"
 )
 CONDITION = re.compile(r"^( *)(?:\} else )?if ((?:.*[^{};,\n]\n(?=\1[ )\]{]))*?.*?)\s+\{\n", re.M)
 LET_ELSE = re.compile(r"^( *)let ((?:.*[^{};\n]\n)*?.*?)\s+else \{", re.M)

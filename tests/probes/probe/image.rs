@@ -64,7 +64,7 @@ fn images_pass_if_docker_loads_them() {
     let sparse = [&veritar_testkit::depth::gnu_sparse("sparse", &[(0, 0)], 0)[..], &empty].concat();
     let below_file = Tarball::default().file("a", b"1").file("a/b", b"2").end();
     let packed_twice = file("twice", "toast");
-    let cases: [(&str, Vec<Member>, bool); 22] = [
+    let cases: [(&str, Vec<Member>, bool); 23] = [
         ("a layer without padding", saved(&[unpadded], &[unpadded], two), true),
         ("a truncated tar after the end marker", saved(&[&followed], &[&followed], two), true),
         ("a hard link into a lower layer", saved(&[&base, &link], &[&base, &link], two), true),
@@ -79,6 +79,7 @@ fn images_pass_if_docker_loads_them() {
         ("a layer without end marker", saved(&[&unended], &[&unended], two), true),
         ("on another registry", saved(&[&base], &[&base], "Registry.example:5000/team/app:V1"), true),
         ("a layer missing in the manifest", saved(&[&base], &[&base, &app], two), false),
+        ("no layer in the configuration", saved(&[&base], &[], two), false),
         ("a layer missing in the configuration", saved(&[&base, &app], &[&base], two), false),
         ("layers in another order", saved(&[&newer, &new], &[&new, &newer], two), false),
         ("another layer", saved(&[&base, &empty], &[&base, &new], two), false),
