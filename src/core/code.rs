@@ -201,7 +201,7 @@ codes! {
         "Run the backup again with the docker client. To recover this file, keep only the frames of stream 1 (standard output), and remove their headers.";
     MANGLED_NEWLINES = "mangled/newlines", Damaged, Error, Fail,
         "line feeds were converted to CR LF",
-        "The backup passed through a terminal (`docker run -t`) or a text-mode transfer. A carriage return (CR) was inserted before each line feed (LF). The extra bytes shift the headers and corrupt binary members.",
+        "The backup passed through a terminal (`docker run -t`) or a text-mode transfer. A carriage return (CR) was inserted before each line feed (LF). The extra bytes shift the headers and corrupt binary members. A plain SQL dump can still be restored, so it only gets a warning if line feeds inside its values were converted.",
         "Run the backup again without `-t`, or transfer it in binary mode. If this is the only copy, run `veritar repair ARCHIVE --to FILE`.";
     MANGLED_RETURNS = "mangled/carriage-returns", Damaged, Error, Fail,
         "carriage returns were removed",
