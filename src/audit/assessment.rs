@@ -3,7 +3,7 @@
 //! The input is a list of *records*, which are the JSON reports on verified archives. Results refer to an archive by
 //! its index in that list. The list can include deleted archives, whose records an earlier audit has stored.
 
-use veritar_history::cluster::AuditedArchive as _;
+use veritar_history::cluster::{AuditedArchive as _, PartKind};
 use veritar_history::document::{ArchiveRecord, Unverified};
 
 use crate::cluster::BackupSet;
@@ -43,7 +43,7 @@ impl Audit {
         let mut sentences = Vec::new();
         if let [set] = &self.sets[..]
             && self.options.parts.is_empty()
-            && !set.has_all_parts()
+            && set.parts.len() < PartKind::ALL.len()
         {
             let titles: Vec<&str> = set.parts.iter().map(|part| part.kind.title()).collect();
             let titles = titles.join(" and ");

@@ -41,6 +41,12 @@ pub(crate) fn write_vendor_command(out: &mut dyn TextWriter, outcome: &Verificat
         return Ok(());
     }
 
+    if rules == "vendor-dtr-images" {
+        out.prose(
+            "",
+            "The directory rethink belongs to DTR's metadata. A backup of the images has docker/registry/v2.",
+        )?;
+    }
     let Some(options) = &outcome.contents.reading_options else {
         return out
             .prose("", &format!("To apply only the vendor's check, which proves much less, use `--rules {rules}`."));

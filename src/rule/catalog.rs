@@ -54,7 +54,7 @@ pub fn is_known_product(product: &str) -> bool {
 }
 
 /// Whether `id` is one of the built-in rule sets with a check from the vendor's manual.
-pub(crate) fn is_vendor_check(id: &str) -> bool {
+pub fn is_vendor_check(id: &str) -> bool {
     VENDOR_CHECKS.contains(&id)
 }
 

@@ -78,7 +78,7 @@ impl SeriesRestore<'_> {
             needs.push("copy only the rows of the lost table from there".to_owned());
         }
         let place = if losses.len() == 1 { "its place" } else { "their places" };
-        let action = format!("Put {subjects} from {directory} in {place}, and leave the other, outdated data there");
+        let action = format!("Put {subjects} from {directory} in {place}. Take nothing else, because it is outdated");
         steps.push(Step { action, warning: self.sqlite_warning(), needs, ..Step::default() });
         steps
     }

@@ -16,7 +16,9 @@ use veritar_envelope::Format;
 use veritar_history::document::is_generic_rule_set;
 use veritar_history::{AgeRule, ChainLink, Facts};
 use veritar_io::ArchivePath;
-use veritar_rule::{ARCHIVE_ONLY, AppliedAgeLimit, Evaluation, RuleSelection, RuleSet, is_built_in_product};
+use veritar_rule::{
+    ARCHIVE_ONLY, AppliedAgeLimit, Evaluation, RuleSelection, RuleSet, VendorCheck, VendorResult, is_built_in_product,
+};
 
 use crate::archive::wrong_suffix;
 use crate::backup_manifest::{ManifestUse, manifest_comparison};
@@ -163,6 +165,11 @@ impl ReadArchive {
             && findings.iter().any(fails_with_any_rules)
         {
             check.set_not_intact();
+        }
+        if let Some(VendorCheck { rules, result: VendorResult::Met }) = &evaluation.vendor_check
+            && findings.iter().any(|finding| finding.severity == Severity::Error)
+        {
+            structure.met_vendor_check = Some(rules.clone());
         }
 
         // List the settings that made the checks weaker.

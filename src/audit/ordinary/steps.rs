@@ -52,7 +52,7 @@ impl Series {
         if !recoveries.is_empty()
             && let Some(by_hand) = steps.last_mut().filter(|step| step.commands.is_empty())
         {
-            by_hand.needs.push("a copy of the live data, which may still have what this backup lacks".to_owned());
+            by_hand.needs.push("first copy the live data, which may still have what this backup lacks".to_owned());
         }
         for ((chain, losses), number) in recoveries.into_iter().zip(1..) {
             let archives: Vec<&ArchiveRecord> = chain.iter().filter_map(|index| records.get(*index)).collect();

@@ -1,4 +1,4 @@
-//! Writes the table that shows the archive of each part of a cluster.
+//! Writes the table that shows the archive of each part of a cluster, and the notes on it.
 //!
 //! The table is never word-wrapped. On a terminal that is too narrow for it, each path gets a line of its own.
 
@@ -6,7 +6,7 @@ use std::collections::BTreeSet;
 use std::io;
 
 use veritar_core::{FindingKind, escaped, escaped_message};
-use veritar_history::cluster::AuditedArchive as _;
+use veritar_history::cluster::{AuditedArchive as _, PartKind};
 use veritar_history::document::ArchiveRecord;
 use veritar_report::{GREEN, RED, TextWriter};
 
@@ -77,6 +77,40 @@ pub(super) fn write_parts(
             Some(cells) if fits => writeln!(out, " {}", cells.on_one_line())?,
             Some(ArchiveCells { time, path, version }) => writeln!(out, " {time}{version}\n      {path}")?,
         }
+    }
+    Ok(())
+}
+
+/// For each part without a passing archive, names the newest archive that the vendor's check would accept for it.
+pub(super) fn write_vendor_checks(
+    out: &mut dyn TextWriter,
+    set: &BackupSet,
+    records: &[ArchiveRecord],
+) -> io::Result<()> {
+    let mut has_note = false;
+    for part in set.parts.iter().filter(|part| matches!(part.status, PartStatus::Missing | PartStatus::Damaged)) {
+        let check = match part.kind {
+            PartKind::Swarm => continue,
+            PartKind::Ucp => "vendor-ucp",
+            PartKind::Dtr => "vendor-dtr",
+            PartKind::Images => "vendor-dtr-images",
+        };
+        let mut newest_first = set.history.iter().rev().filter_map(|index| records.get(*index));
+        let accepted =
+            newest_first.find(|record| !record.is_deleted && record.facts().met_vendor_check.as_deref() == Some(check));
+        let Some(record) = accepted else { continue };
+
+        let name = escaped(record.file_name().as_bytes());
+        let problem = if part.kind == PartKind::Images && record.part() != Some(PartKind::Images) {
+            "has no images, which are in docker/registry/v2; make a backup with `veritar backup images`"
+        } else {
+            "has errors"
+        };
+        out.prose("note: ", &format!("{name} meets the vendor's check ({check}), but {problem}"))?;
+        has_note = true;
+    }
+    if has_note {
+        out.prose("     why ", "The vendor's check looks only at names and counts. A restore needs more.")?;
     }
     Ok(())
 }

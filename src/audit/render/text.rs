@@ -17,7 +17,7 @@ use crate::assessment::Audit;
 use crate::cluster::BackupSet;
 use crate::readiness::Readiness;
 use crate::render::RestoreStep;
-use crate::render::parts::{TIME_FORMAT, write_parts};
+use crate::render::parts::{TIME_FORMAT, write_parts, write_vendor_checks};
 
 /// The report names at most this many archives whose verification crashed, and as many that have no result yet.
 const MAX_UNVERIFIED: usize = 20;
@@ -392,6 +392,7 @@ fn write_set<'a>(
     write_parts(out, set, &set.parts, records)?;
     write_rehearsals(out, set, records)?;
     write_findings(out, set, Severity::Error, explained)?;
+    write_vendor_checks(out, set, records)?;
     if let Some(earlier) = &set.earlier {
         writeln!(out, "  an earlier set passed, and can be restored instead:")?;
         write_parts(out, set, earlier, records)?;

@@ -46,7 +46,7 @@ pub(crate) struct Audit {
     ///
     /// By default, veritar requires every part for which it finds a backup. A ucp backup also makes swarm required,
     /// because UCP depends on Swarm. A dtr backup, or a backup of DTR's images, makes all four parts required.
-    #[arg(long, value_name = "PARTS", value_delimiter = ',', help_heading = "Requirements", hide_short_help = true)]
+    #[arg(long, value_name = "PARTS", value_delimiter = ',')]
     pub(crate) parts: Vec<PartName>,
     #[command(flatten)]
     pub(crate) selection: SelectionArgs,

@@ -2,6 +2,7 @@
 //! archive is opened.
 
 use std::cell::RefCell;
+use std::collections::BTreeSet;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
@@ -12,7 +13,9 @@ use veritar_envelope::{TrustPolicy, has_unknown_key, public_certificates};
 use veritar_history::document::{ArchiveRecord, Receipt, reported_archives};
 use veritar_history::{Baseline, Census};
 use veritar_io::{ArchivePath, read_up_to};
-use veritar_rule::{RuleSelection, RuleSet, base_rules, built_in_rules, closest, find_built_in, parse_rules_with};
+use veritar_rule::{
+    RuleSelection, RuleSet, base_rules, built_in_rules, closest, find_built_in, is_vendor_check, parse_rules_with,
+};
 use veritar_verify::{PathFilter, ReadOptions, SeverityOverrides, VerifyOptions};
 
 use super::files::{read_key, read_text};
@@ -191,6 +194,13 @@ pub(crate) fn rules(
     let mut sets = built_in();
     sets.retain(|set| !user_sets.iter().any(|user_set| user_set.id() == set.id()));
     sets.extend(user_sets.iter().cloned());
+
+    let vendor_checks: BTreeSet<&String> = names.iter().filter(|name| is_vendor_check(name)).collect();
+    if vendor_checks.len() > 1 {
+        let message = "each archive must meet all rule sets that you name, but the vendor's checks are for different \
+            archives; run `veritar verify` once for each check";
+        return Err(CliError::Usage(message.to_owned()));
+    }
 
     let is_auto = names.is_empty() || names.iter().any(|name| name == "auto");
     if !is_auto {

@@ -78,6 +78,9 @@ pub struct Facts {
     /// Whether the archive had only the vendor's check, in place of the rules of its product.
     #[serde(rename = "only_vendor_check", skip_serializing_if = "std::ops::Not::not")]
     pub has_only_vendor_check: bool,
+    /// The ID of the vendor's check that the archive meets, if it has errors all the same.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub met_vendor_check: Option<String>,
     /// Whether the user has chosen other rules in place of those of the products.
     #[serde(skip_serializing_if = "std::ops::Not::not")]
     pub skips_product_rules: bool,

@@ -278,7 +278,7 @@ impl<'a> ClusterRestore<'a> {
                     ),
                 },
                 (Some(kind), _) if self.has(kind) => continue,
-                (Some(kind), _) => format!("in a backup of {}, which is not in this set", kind.title()),
+                (Some(kind), _) => format!("only in a backup of {}, and none can be restored", kind.title()),
                 (None, Some(note)) => note.clone(),
                 (None, None) => "not in any backup".to_owned(),
             };

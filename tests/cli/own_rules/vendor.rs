@@ -86,3 +86,25 @@ fn a_pass_does_not_contradict_itself() {
     assert!(report.contains("rule/mode") && report.contains("Restrict the permissions"), "{report}");
     assert!(!report.contains("- volume ucp-node-certs"), "{report}");
 }
+
+#[test]
+fn an_audit_names_the_failed_archives_that_meet_the_check() {
+    let shell = with_corpus(&format!("{PLACEHOLDERS}; mv *.tar b"));
+    let report = shell.fails("veritar audit b", 1, &[]);
+    assert!(!report.contains("if it has more"), "all four parts are required: {report}");
+    for product in ["ucp", "dtr", "dtr-images"] {
+        assert!(report.contains(&format!("{product}.tar meets the vendor's check (vendor-{product})")), "{report}");
+    }
+
+    assert!(report.contains("but has no images"), "{report}");
+
+    shell.ok("truncate -s 2000 b/*.tar");
+    let report = shell.fails("veritar audit b", 1, &[]);
+    assert!(!report.contains("meets the vendor's check"), "{report}");
+}
+
+#[test]
+fn checks_for_different_archives_cannot_be_combined() {
+    let shell = with_corpus(PLACEHOLDERS);
+    shell.fails("veritar verify ucp.tar dtr.tar --rules vendor-ucp --rules vendor-dtr", 2, &["once for each check"]);
+}
