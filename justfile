@@ -17,8 +17,9 @@ test:
     cargo test --locked
 
 # find the checks that can be switched off without a failing test; needs root
+[positional-arguments]
 checks *options:
-    tests/checks/run {{options}}
+    tests/checks/run "$@"
 
 # only the invariants of ARCHITECTURE.md
 tidy:
