@@ -75,6 +75,23 @@ fn older_failed_archives_are_deleted_with_their_reports() {
 }
 
 #[test]
+fn a_failed_archive_with_a_hold_is_kept() {
+    let (_target, folder) = filled(&["a", "b", "c"]);
+    folder.write_hold("a.failed", "the only copy").unwrap();
+    assert_eq!(delete_expired(&folder, 1), ["b.failed"]);
+}
+
+#[test]
+fn runs_that_failed_before_their_series_was_known_do_not_replace_each_other() {
+    let (_target, folder) = filled(&[]);
+    for name in ["a", "b"] {
+        let (archive, _) = folder.create_archive(name, None, HashAlgorithms::NONE).unwrap();
+        archive.keep_report(&report(name, "", 1, "2026-01-10T03:00:00Z", 0)).unwrap();
+    }
+    assert_eq!(folder.delete_expired_failed(max(1), &"".into(), None), Expired::default());
+}
+
+#[test]
 fn the_sequence_number_decides_before_the_time() {
     // Between b and c, a backup succeeded and the clock was set back.
     let (_target, folder) = filled(&[]);

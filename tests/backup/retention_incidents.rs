@@ -273,3 +273,13 @@ fn room_is_made_for_a_command_of_unknown_size() {
         assert_eq!(out, codes, "{backup}");
     }
 }
+
+#[test]
+fn only_a_job_with_retention_is_told_that_an_open_directory_stops_it() {
+    let site = Site::new();
+    site.ok("chmod 777 to");
+    for (options, is_told) in [("", false), ("--keep-last 1", true)] {
+        let output = site.ok(&format!("plain {options} -- tar -c d 2>&1"));
+        assert_eq!(output.contains("could forge receipts"), is_told, "{output}");
+    }
+}

@@ -17,6 +17,9 @@ DELETING_FILES = re.compile(
     r"backup/publish/(witness|deletion_plan|keep|retention|recheck|chains|holds|failed)"
     r"|backup/command/created|archive/unpack/paths"
 )
+# In those files, a guard can also leave a function or a loop, or exclude the archives that have a hold.
+EARLY_EXIT = re.compile(r"\b(return|continue)\b")
+NOT_HELD = re.compile(r"(!)([\w.]+\.is_held\b(?:\([^()]*\))?)")
 CONDITION = re.compile(r"^( *)(?:\} else )?if ((?:.*[^{};,\n]\n(?=\1[ )\]{]))*?.*?)\s+\{\n", re.M)
 LET_ELSE = re.compile(r"^( *)let ((?:.*[^{};\n]\n)*?.*?)\s+else \{", re.M)
 WITNESS_CONDITION = re.compile(r"^( *)require\(candidates, (KeepReason::\w+), ((?:.|\n)*?)\)(?:\?;|\n    \})$", re.M)
@@ -71,9 +74,12 @@ def add_switches(path, source):
         checks.append(Check(path, code.count("\n", 0, match.start()) + 1, text, can_be_switched_off, number))
         return number
 
+    deletes = bool(DELETING_FILES.search(path))
     for match in CONDITION.finditer(code):
         is_whole = match[2].count("(") == match[2].count(")") and "=>" not in match[2]
-        if not is_whole or not EFFECT.search(own_statements(code, match.end(), match[1])) or is_const(code, match.start()):
+        statements = own_statements(code, match.end(), match[1])
+        has_effect = EFFECT.search(statements) or (deletes and EARLY_EXIT.search(statements))
+        if not is_whole or not has_effect or is_const(code, match.start()):
             continue
         switch = f"veritar_core::is_on({add(match)})"
         if moving := re.fullmatch(r"let (.*@.*) = (\w+)", match[2]):
@@ -87,6 +93,8 @@ def add_switches(path, source):
         block = code[match.end() : end_of_line] or own_statements(code, end_of_line + 1, match[1])
         if not match[2].endswith("}") and EFFECT.search(block):
             insertions.append((match.end(), f" veritar_core::is_on({add(match, can_be_switched_off=False)});"))
+    for match in NOT_HELD.finditer(code):
+        insertions += [(match.start(2), "("), (match.end(2), f" && veritar_core::is_on({add(match)}))")]
     for match in WITNESS_CONDITION.finditer(code):
         insertions += [(match.start(3), f"veritar_core::demanding::<Receipt>({add(match)}, "), (match.end(3), ")")]
 

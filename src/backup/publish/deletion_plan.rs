@@ -281,6 +281,28 @@ mod tests {
         StoredArchive { is_held: receipt.chain.is_some(), receipt, condition: StoredFileState::Unchecked }
     }
 
+    fn plan_for<'i>(inventory: &'i Inventory, policy: &Retention) -> DeletionPlan<'i> {
+        plan_deletions(inventory, &inventory.series_of("1").unwrap(), policy, JobSelection::All)
+    }
+
+    #[test]
+    fn nothing_expires_without_a_policy() {
+        let inventory = Inventory { archives: vec![stored(1, None), stored(2, None)], ..Inventory::default() };
+        assert_eq!(plan_for(&inventory, &Retention { last: 1, ..Retention::default() }).to_check.len(), 1);
+        let plan = plan_for(&inventory, &Retention::default());
+        assert!(plan.deletions.is_empty() && plan.to_check.is_empty());
+    }
+
+    #[test]
+    fn the_receipt_of_a_missing_archive_is_only_obsolete_without_a_hold() {
+        for (is_held, obsolete) in [(false, 1), (true, 0)] {
+            let missing = StoredArchive { is_held, condition: StoredFileState::Missing, ..stored(1, None) };
+            let inventory = Inventory { archives: vec![missing, stored(2, None)], ..Inventory::default() };
+            let plan = plan_for(&inventory, &Retention { last: 1, ..Retention::default() });
+            assert_eq!(plan.obsolete_receipts.len(), obsolete);
+        }
+    }
+
     #[test]
     fn no_replacement_is_sought_for_the_base_of_a_held_increment() {
         let increment = ChainPosition { is_incremental: true, ..ChainPosition::default() };
@@ -289,8 +311,7 @@ mod tests {
         for chain in [increment, differential] {
             let archives = vec![stored(1, None), stored(2, Some(chain)), stored(3, None)];
             let inventory = Inventory { archives, ..Inventory::default() };
-            let policy = Retention { last: 1, ..Retention::default() };
-            let plan = plan_deletions(&inventory, &inventory.series_of("1").unwrap(), &policy, JobSelection::All);
+            let plan = plan_for(&inventory, &Retention { last: 1, ..Retention::default() });
             assert_eq!(plan.kept[0].1, [KeepReason::NeededByIncremental]);
             assert!(plan.deletions.is_empty() && plan.to_check.is_empty());
         }

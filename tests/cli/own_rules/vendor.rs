@@ -80,6 +80,16 @@ fn retention_keeps_the_last_archive_that_passed_the_full_rules() {
 }
 
 #[test]
+fn the_check_alone_replaces_no_archive_that_had_other_rules() {
+    let shell = with_corpus(PLACEHOLDERS);
+    let back_up = "veritar backup command --name a --to b --unencrypted --keep-last 1";
+    for rules in ["none", "vendor-ucp", "vendor-ucp"] {
+        shell.ok(&format!("{back_up} --rules {rules} -- cat ucp.tar"));
+    }
+    assert_eq!(shell.ok("ls b/*.json").lines().count(), 2, "the first and the last archive are kept");
+}
+
+#[test]
 fn a_pass_does_not_contradict_itself() {
     let shell = with_corpus("mkdir u; tar -C u -xf corpus/good/ucp-2.2.tar.gz; tar -C u --mode a+r -cf open.tar .");
     let report = shell.ok("veritar verify open.tar");
