@@ -24,7 +24,7 @@ use crate::evaluator::{Claim, RuleEvaluator};
 use crate::extraction::{FindingGroup, FindingTopic};
 use crate::role::{Candidates, Role};
 use crate::roots::{RootId, Roots, TOP};
-use crate::selection::{Applied, Selection, Selector, is_recognised};
+use crate::selection::{Applied, Selection, is_recognised};
 use crate::set::{FindingOverrides, RuleSet, RuleSeverity, expand};
 use crate::set_findings::{ArchiveContext, SetFindings};
 use crate::vendor_check::{VendorCheck, VendorResult};
@@ -41,12 +41,11 @@ impl RuleEvaluator {
 
         let archive = Location { depth: self.depth, offset: None, entry: None };
         let mut findings = CappedFindings::new(self.limits.findings_per_code);
-        let Self { candidates, roots, overlaps, names, .. } = &self;
-        let selector = Selector { candidates, roots, overlaps, names, facts, archive: &archive };
-        let Selection { in_use, other_products, other_versions, other_roots, finding, fallback } = selector.select();
+        let Selection { in_use, other_products, other_versions, other_roots, finding, fallback } =
+            self.select(facts.is_complete);
         // `select` returns a finding if rule sets competed, none matched, or a limit was reached. In each of these
         // cases, there is no single clear match.
-        let is_only_match = candidates.count(Role::Named) == 0 && finding.is_none() && other_products.is_empty();
+        let is_only_match = self.candidates.count(Role::Named) == 0 && finding.is_none() && other_products.is_empty();
         findings.extend(finding);
 
         // An SQLite database must be checked together with its write-ahead log. If a rule matches only the database,

@@ -6,6 +6,7 @@
 //! A *rule set* describes the backups of one *product*, such as PostgreSQL. To *grade* a finding is to give it its
 //! final severity. A *record* is a stored digest or signature of the archive file.
 
+use std::collections::HashSet;
 use std::sync::Arc;
 
 use veritar_core::code::{self, Severity};
@@ -55,6 +56,8 @@ pub(crate) struct ReadArchive {
     pub(crate) second_pass: Option<SecondPass>,
     /// The findings about sidecar files.
     pub(crate) sidecar_findings: Vec<Finding>,
+    /// The member paths by which the rules know the sidecar files.
+    pub(crate) sidecar_paths: HashSet<Vec<u8>>,
     /// The message to report if the input is a directory and a program was writing to it.
     pub(crate) in_use: Option<String>,
     pub(crate) other_chains: OtherChains,
@@ -288,7 +291,9 @@ impl ReadArchive {
         let has_members = self.read_outcome.summary.is_some_and(|summary| summary.format != Format::File);
         for mut finding in rules.content_findings.drain(..) {
             if is_intact && has_members {
-                offer_to_skip(&mut finding, origin);
+                let is_sidecar =
+                    finding.location.entry.as_deref().is_some_and(|path| self.sidecar_paths.contains(path));
+                offer_to_skip(&mut finding, if is_sidecar { FaultOrigin::Sidecar } else { origin });
             }
             findings.push(finding);
         }
@@ -502,6 +507,7 @@ fn offer_to_skip(finding: &mut Finding, origin: FaultOrigin) {
             "No checksum shows that the outer archive is intact.",
             "Check the member at its source. If it is good there, the archive is damaged; use another copy.",
         ),
+        FaultOrigin::Sidecar => ("The file is next to the archive, not in it.", "Get another copy of that file."),
         FaultOrigin::File | FaultOrigin::Unknown => {
             ("The problem affects only this file.", "Replace it at its source.")
         }

@@ -65,6 +65,8 @@ impl Grading {
 pub(crate) enum FaultOrigin {
     /// The member is a file in a directory.
     File,
+    /// The member is a sidecar file, so the checksums of the archive say nothing about it.
+    Sidecar,
     /// A checksum shows that the archive has not changed.
     BeforeArchiving,
     /// The archive itself may have been damaged.

@@ -5,6 +5,7 @@
 //!
 //! The rules can ask for such a file, and then check it with *probes*, which are parsers for one kind of content.
 
+use std::collections::HashSet;
 use std::io::{self, Read as _};
 use std::sync::Arc;
 
@@ -116,8 +117,8 @@ struct WantedFile {
     path: Vec<u8>,
 }
 
-fn wanted_files(evaluator: &mut RuleEvaluator, archive: &ArchivePath) -> Vec<WantedFile> {
-    let wanted = evaluator.sidecar_patterns();
+fn wanted_files(evaluator: &RuleEvaluator, archive: &ArchivePath, is_complete: bool) -> Vec<WantedFile> {
+    let wanted = evaluator.sidecar_patterns(is_complete);
     // If the rules ask by pattern instead of by exact name, the directory must be listed.
     let Some(paths) = wanted.names() else {
         let mut names = archive.sibling_names().unwrap_or_default();
@@ -142,20 +143,25 @@ fn wanted_files(evaluator: &mut RuleEvaluator, archive: &ArchivePath) -> Vec<Wan
 /// The result of reading the sidecar files that the rules ask for.
 pub(crate) struct SidecarResults {
     pub(crate) findings: Vec<Finding>,
+    /// The member paths by which the rules know the files.
+    pub(crate) paths: HashSet<Vec<u8>>,
     /// Whether there is a write-ahead log whose changes could not be read.
     pub(crate) has_unread_log: bool,
 }
 
-/// Passes the sidecar files of `archive` to the rules, as if they were members.
+/// Passes the sidecar files of `archive` to the rules, as if they were members. `is_complete` says whether the
+/// archive was read to its end.
 pub(crate) fn add_members(
     evaluator: &mut RuleEvaluator,
     content_check: &mut ContentCheck<'_>,
     archive: &ArchivePath,
+    is_complete: bool,
     options: &VerifyOptions,
 ) -> io::Result<SidecarResults> {
     let mut findings = Vec::new();
+    let mut paths = HashSet::new();
     let mut has_unread_log = false;
-    for WantedFile { name, path } in wanted_files(evaluator, archive) {
+    for WantedFile { name, path } in wanted_files(evaluator, archive, is_complete) {
         let Some(file) = archive.with_file_name(&name) else { continue };
         if !file.exists() || !file.can_be_read_again() {
             continue;
@@ -211,6 +217,7 @@ pub(crate) fn add_members(
             }
             evaluator.add_probe_result(&request, &path, 0, &result);
         }
+        paths.insert(path);
     }
-    Ok(SidecarResults { findings, has_unread_log })
+    Ok(SidecarResults { findings, paths, has_unread_log })
 }

@@ -76,8 +76,10 @@ pub(crate) fn read_with_sidecars(
     archive.read_outcome.add_comparisons(compared_parts);
     if let Some(evaluator) = archive.verified.as_mut().and_then(|verified| verified.evaluator.as_mut()) {
         let mut content = ContentCheck::new(options, options.read.limits.clone(), secrets);
-        let sidecars = add_members(evaluator, &mut content, &path, options).map_err(input_error)?;
+        let is_complete = archive.read_outcome.is_complete();
+        let sidecars = add_members(evaluator, &mut content, &path, is_complete, options).map_err(input_error)?;
         archive.sidecar_findings = sidecars.findings;
+        archive.sidecar_paths = sidecars.paths;
         archive.has_write_ahead_log |= sidecars.has_unread_log;
         // A sidecar file can be a checksum list, too.
         if let Some(second_pass) = archive.second_pass.take() {

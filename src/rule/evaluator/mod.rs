@@ -12,10 +12,11 @@
 mod matching;
 mod similar_files;
 
+use std::cell::LazyCell;
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
-use veritar_core::{ChecksumAlgorithm, Depth, Entry, EntryKind, Limits, Secret, composed, normalized};
+use veritar_core::{ChecksumAlgorithm, Depth, Entry, EntryKind, Limits, Location, Secret, composed, normalized};
 use veritar_io::HeaderStage;
 use veritar_probe::{
     ArchiveFiles, BackupPart, CheckedContent, ContentResults, IncidentalLists, MemberEvidence, ProbeResult, ProbeSpec,
@@ -37,7 +38,7 @@ use crate::references::Delivery;
 use crate::relations::shrink_raft_files;
 use crate::role::{Candidates, Role};
 use crate::roots::{RootId, Roots, TOP};
-use crate::selection::{TopLevelNames, is_recognised};
+use crate::selection::{Selection, Selector, TopLevelNames, is_recognised};
 use crate::set::RuleSet;
 use crate::set_state::SetState;
 use similar_files::SimilarFiles;
@@ -358,13 +359,22 @@ impl RuleEvaluator {
         }
     }
 
+    /// Selects the rule sets for the members so far. `is_complete` says whether the archive was read to its end.
+    pub(crate) fn select(&self, is_complete: bool) -> Selection {
+        let Self { candidates, roots, overlaps, names, .. } = self;
+        let archive = &Location { depth: self.depth, offset: None, entry: None };
+        Selector { candidates, roots, overlaps, names, is_complete, archive }.select()
+    }
+
     /// Returns the name patterns of the archive's sidecar files. They come from the rule sets that recognise the
-    /// archive, and from the user's files that need no detection.
-    pub fn sidecar_patterns(&self) -> SidecarPatterns {
+    /// archive, and from the user's files that apply to it. `is_complete` says whether it was read to its end.
+    pub fn sidecar_patterns(&self, is_complete: bool) -> SidecarPatterns {
+        // Most runs have no such file, and so need no selection before the final one.
+        let selection = LazyCell::new(|| self.select(is_complete));
         let mut patterns = Vec::new();
         for (index, (set, roots)) in self.candidates.sets.iter().zip(&self.roots).enumerate() {
-            let is_own_choice = set.is_from_user() && self.candidates.needs_no_detection(index);
-            if is_own_choice || roots.iter().flat_map(Roots::states).any(|state| is_recognised(set, state)) {
+            let is_applied_file = set.is_from_user() && selection.in_use.iter().any(|applied| applied.set == index);
+            if is_applied_file || roots.iter().flat_map(Roots::states).any(|state| is_recognised(set, state)) {
                 let entries = set.entries().filter(|(.., entry)| entry.may_be_sidecar);
                 patterns.extend(entries.flat_map(|(.., entry)| entry.paths.iter().cloned()));
             }

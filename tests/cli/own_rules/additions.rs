@@ -70,3 +70,23 @@ fn a_draft_does_not_let_a_broken_inner_backup_replace_a_good_one() {
     shell.fails(&format!("cp corpus/bad/ucp-without-key.tar.gz site/ucp.tar.gz; {backup}"), 1, &[]);
     assert_eq!(shell.ok("ls b | grep -v failed"), good);
 }
+
+#[test]
+fn a_sidecar_file_counts_only_for_the_archives_of_its_rule_file() {
+    let shell =
+        with_corpus("cp corpus/good/swarm.tgz corpus/bad/shop-cut.sql b; seq 99 > notes; tar -czf b/notes.tgz notes");
+    let entry = "[[entry]]\npath = 'shop-cut.sql'\nbeside = true";
+    for product in ["swarm", "site"] {
+        shell.write(&format!("{product}-dump.toml"), format!("product = '{product}'\n{entry}").as_bytes());
+    }
+
+    // The file for `site` is the fallback, so it applies only to the archive that no built-in rule set recognises.
+    assert_result(&shell, "b/swarm.tgz --rules auto --rules site-dump.toml", 0, &[]);
+    for arguments in
+        ["b/notes.tgz --rules auto --rules site-dump.toml", "b/swarm.tgz --rules auto --rules swarm-dump.toml"]
+    {
+        assert_result(&shell, arguments, 1, &["error sql/truncated-dump"]);
+        let report = shell.fails(&format!("veritar verify {arguments}"), 1, &[]);
+        assert!(report.contains("next to the archive") && !report.contains("when it was archived"), "{report}");
+    }
+}
