@@ -133,8 +133,9 @@ fn asking_for_more_never_checks_less() {
             line += &format!(" --{name} {value}");
             let after = result(&shell, &line);
             assert!(before.0 == 0 || after.0 != 0, "{line}");
-            // That no rules match is no longer true once a rule file applies.
-            if name.starts_with("rules") {
+            // That no rules match is no longer true once a rule file applies. It is a problem with `--parts`, but
+            // only a note once the archives count as a series again.
+            if name.starts_with("rules") || name == "all-series" {
                 before.1.remove("rules/none-fit");
             }
             // These make the newest archive unusable, which replaces the findings about its size.

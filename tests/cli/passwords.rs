@@ -145,7 +145,8 @@ fn wrong_passwords_neither_pass_nor_cause_damage() {
         selection: veritar::RuleSelection::AutoOrLast,
         ..VerifyOptions::default()
     };
-    for (name, count) in [("a.zip", by_tier(400, 2000)), ("a.enc", by_tier(1, 2000))] {
+    // One in 256 wrong passwords passes the first check of either format. For `a.enc`, each takes half a second.
+    for (name, count) in [("a.zip", by_tier(400, 2000)), ("a.enc", by_tier(1, 500))] {
         let bytes = shell.read(name);
         let verdict = |passphrases: &[&str]| {
             let passphrases = passphrases.iter().map(|text| Secret::new(text.as_bytes().to_vec())).collect();
