@@ -36,6 +36,15 @@ fn the_default_fails_placeholders_and_prints_a_command_that_passes() {
 }
 
 #[test]
+fn a_backup_whose_volumes_are_empty_is_not_an_unknown_archive() {
+    let shell = with_corpus(&format!("{PLACEHOLDERS}; mv u/*/key.pem u; tar -C u -cf a.tar ."));
+    for options in ["", "--allow-unknown"] {
+        let report = shell.fails(&format!("veritar verify a.tar {options}"), 1, &[]);
+        assert!(report.contains("(vendor-ucp) is not met: ucp-controller-server-certs/key.pem is missing"), "{report}");
+    }
+}
+
+#[test]
 fn a_report_says_met_exactly_if_the_rule_set_passes() {
     let shell = with_corpus("");
     for product in ["ucp", "dtr"] {
