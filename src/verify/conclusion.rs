@@ -290,9 +290,11 @@ impl ReadArchive {
         findings.append(&mut rules.findings);
         let has_members = self.read_outcome.summary.is_some_and(|summary| summary.format != Format::File);
         for mut finding in rules.content_findings.drain(..) {
+            let is_sidecar = self.is_sidecar(&finding.location);
+            if is_sidecar {
+                finding.location.offset = None;
+            }
             if is_intact && has_members {
-                let is_sidecar =
-                    finding.location.entry.as_deref().is_some_and(|path| self.sidecar_paths.contains(path));
                 offer_to_skip(&mut finding, if is_sidecar { FaultOrigin::Sidecar } else { origin });
             }
             findings.push(finding);
@@ -303,6 +305,11 @@ impl ReadArchive {
         findings.extend(about_archive.into_iter().flatten());
         findings.append(&mut self.sidecar_findings);
         findings
+    }
+
+    /// Whether `location` is in a sidecar file. The rules see such a file as a member at offset 0.
+    fn is_sidecar(&self, location: &Location) -> bool {
+        location.offset == Some(0) && location.entry.as_deref().is_some_and(|path| self.sidecar_paths.contains(path))
     }
 
     /// Warns about SQLite databases without rows and without logs, unless a rule has already done so.

@@ -88,5 +88,8 @@ fn a_sidecar_file_counts_only_for_the_archives_of_its_rule_file() {
         assert_result(&shell, arguments, 1, &["error sql/truncated-dump"]);
         let report = shell.fails(&format!("veritar verify {arguments}"), 1, &[]);
         assert!(report.contains("next to the archive") && !report.contains("when it was archived"), "{report}");
+        assert!(!report.contains("of the tar data"), "{report}");
     }
+    let report = shell.fails("rm b/shop-cut.sql; veritar verify b/notes.tgz --rules site-dump.toml", 1, &[]);
+    assert!(report.contains("in the archive and next to it"), "{report}");
 }
