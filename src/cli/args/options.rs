@@ -198,7 +198,8 @@ pub(crate) fn rules(
     let vendor_checks: BTreeSet<&String> = names.iter().filter(|name| is_vendor_check(name)).collect();
     if vendor_checks.len() > 1 {
         let message = "each archive must meet all rule sets that you name, but the vendor's checks are for different \
-            archives; run `veritar verify` once for each check";
+            archives; run `veritar verify` once for each check. An audit needs the built-in rules, so run \
+            `veritar audit` without the vendor's checks";
         return Err(CliError::Usage(message.to_owned()));
     }
 

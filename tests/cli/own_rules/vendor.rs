@@ -126,4 +126,5 @@ fn an_audit_names_the_failed_archives_that_meet_the_check() {
 fn checks_for_different_archives_cannot_be_combined() {
     let shell = with_corpus(PLACEHOLDERS);
     shell.fails("veritar verify ucp.tar dtr.tar --rules vendor-ucp --rules vendor-dtr", 2, &["once for each check"]);
+    shell.fails("veritar audit . --rules vendor-ucp --rules vendor-dtr", 2, &["needs the built-in rules"]);
 }
