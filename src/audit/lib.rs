@@ -70,6 +70,7 @@ pub mod library;
 mod losses;
 mod members;
 mod observations;
+mod older;
 mod options;
 mod ordinary;
 mod packed;

@@ -1,7 +1,7 @@
-//! Prepares records for an audit, and describes the archives that are decayed, flawed or doubtful.
+//! Prepares records for an audit, and describes the archives that are flawed.
 
-use veritar_core::code::{self, Code, Severity};
-use veritar_core::{Location, escaped_short, to_u64};
+use veritar_core::code::{Code, Severity};
+use veritar_core::{escaped_short, to_u64};
 use veritar_history::cluster::{AuditedArchive as _, PartKind};
 use veritar_history::document::{ArchiveRecord, Finding};
 use veritar_history::{BackupFile, Facts, OtherFile};
@@ -43,23 +43,6 @@ pub(crate) fn without_secret_names(mut record: ArchiveRecord) -> ArchiveRecord {
 /// Whether a record is of intact layers around something that a search for backups skips.
 pub fn is_other_file(record: &ArchiveRecord) -> bool {
     record.facts.as_ref().is_some_and(|facts| facts.other_file == Some(OtherFile::Intact))
-}
-
-/// Whether an earlier audit or a recorded digest shows that the archive was damaged after it had been written.
-pub(crate) fn has_decayed(record: &ArchiveRecord) -> bool {
-    record.last_intact.is_some() || record.findings.iter().any(|finding| finding.code == code::SOURCE_DIGEST.id)
-}
-
-/// Returns the warning about an older archive that has decayed.
-pub(crate) fn decay_warning(record: &ArchiveRecord, reason: &str) -> veritar_core::Finding {
-    let path = escaped_short(record.source.as_bytes());
-    let message = match record.last_intact {
-        Some(time) => format!("{path} was intact on {}, but is damaged now: {reason}", time.strftime("%F")),
-        None => format!("{path} was damaged after it had been written: {reason}"),
-    };
-    let mut warning = veritar_core::Finding::new(&code::AUDIT_OLDER_DAMAGED, Location::whole(), message);
-    warning.fix = record.problems().next().map(|problem| problem.help.to_string());
-    warning.with_severity(Severity::Warning)
 }
 
 /// Describes the data that a restore loses. Each remark is a sentence that explains the choice of archives.

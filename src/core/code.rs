@@ -1729,11 +1729,11 @@ codes! {
         "If the job still runs on the replaced machine, the restore steps may bring back outdated data.",
         "Restore the archive of the machine that is in use. Stop the job on the other one, make a backup, and then run `veritar series DIRECTORY --accept SERIES`.";
     AUDIT_OLDER_DAMAGED = "audit/older-damaged", Damaged, Info, Fail,
-        "an older backup of a series does not pass",
+        "an older backup does not pass",
         "You cannot go back to the state of that day. If the archive was once intact, its disk may be failing.",
         "Run `veritar verify` on the archive for details, and `veritar repair` if you need it.";
     AUDIT_OLDER_UNCHECKED = "audit/older-unchecked", Unchecked, Info, Inconclusive,
-        "an older backup of a series could not be checked",
+        "an older backup could not be checked",
         "veritar cannot tell whether you can go back to the state of that day.",
         "Check the file with the program that wrote it.";
     AUDIT_SERIES_MISSING = "audit/series-missing", Incomplete, Error, Fail,

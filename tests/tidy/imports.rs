@@ -53,6 +53,7 @@ const LAYERS: &[(&str, &str, &[&str])] = &[
             "details",
             "policy",
             "record",
+            "older",
             "run_warnings",
             "receipts",
             "required",

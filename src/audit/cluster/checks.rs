@@ -17,6 +17,7 @@ use veritar_history::{AgeLimit, AgeOrigin, BackupTime, CLOCK_TOLERANCE, Schedule
 use super::clusters::Cluster;
 use super::history::ClusterHistory;
 use super::images;
+use super::older::older_failures;
 use super::selection::{self, Candidates};
 use crate::acceptance::Acceptances;
 use crate::cluster::BackupSet;
@@ -24,9 +25,8 @@ use crate::losses::Censuses;
 use crate::options::AuditOptions;
 use crate::part::{Part, PartStatus};
 use crate::policy::exceeded_age_rules;
-use crate::readiness::Readiness;
-use crate::readiness::{MAX_REPEATED, is_repeated, repeated};
-use crate::record::{DATED_BY_CONTENT, decay_warning, has_decayed};
+use crate::readiness::{Readiness, is_repeated, repeated};
+use crate::record::DATED_BY_CONTENT;
 use crate::required::check_required;
 use crate::run_warnings::run_warnings;
 
@@ -51,6 +51,8 @@ pub(crate) fn check_cluster(
     let times = selection::times(records, &cluster.archives, options.restore_time);
     let history = ClusterHistory::new(records, &cluster.archives, &times);
     let rehearsed = last_rehearsed(records, &cluster.archives);
+    let mut archives = cluster.archives.clone();
+    archives.sort_by_cached_key(|index| times.get(index).copied());
 
     let mut checks = SetChecks { history: &history, records, parts: &parts, options, findings: Vec::new() };
     let mut has_schedules = true;
@@ -68,7 +70,7 @@ pub(crate) fn check_cluster(
         checks.findings.extend(history.losses(part, censuses, &options.items));
         checks.check_rehearsal(part, &rehearsed);
     }
-    checks.report_decay(cluster, &candidates);
+    checks.findings.extend(older_failures(&archives, &parts, &candidates, records));
     checks.check_same_cluster();
     checks.check_order();
     checks.check_replica();
@@ -89,8 +91,6 @@ pub(crate) fn check_cluster(
     findings.extend(offered.iter().filter_map(|index| records.get(*index)).flat_map(warnings).map(override_severity));
     let verdict = Readiness::of(&findings, options.fail_on_warning);
 
-    let mut archives = cluster.archives.clone();
-    archives.sort_by_cached_key(|index| times.get(index).copied());
     BackupSet {
         verdict,
         cluster: cluster.id.clone(),
@@ -295,24 +295,6 @@ impl<'a> SetChecks<'a> {
             };
             self.add(code, format!("{failed} is newer than {selected}, but {state}"));
         }
-    }
-
-    /// Reports the older archives that were intact once.
-    fn report_decay(&mut self, cluster: &Cluster, candidates: &Candidates<'_>) {
-        let mut reported: Vec<&str> = Vec::new();
-        for part in self.parts {
-            reported.extend(
-                self.record(part).into_iter().chain(candidates.newer_failures(part)).map(|record| &*record.source),
-            );
-        }
-        let archives = cluster.archives.iter().filter_map(|index| self.records.get(*index));
-        let decayed =
-            archives.filter(|record| !record.is_deleted && has_decayed(record) && !reported.contains(&&*record.source));
-        let warnings: Vec<Finding> = decayed
-            .take(MAX_REPEATED)
-            .map(|record| decay_warning(record, &record.failure().unwrap_or_default()))
-            .collect();
-        self.findings.extend(warnings);
     }
 
     /// Copies the errors and warnings of the part's archive into the findings of the set.

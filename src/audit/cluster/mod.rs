@@ -1,7 +1,7 @@
 //! Audits the backups of Docker clusters.
 //!
 //! ```text
-//! records ──► clusters, registries ──► selection ──► checks, history, images ──► set
+//! records ──► clusters, registries ──► selection ──► checks, history, images, older ──► set
 //! ```
 
 mod checks;
@@ -9,6 +9,7 @@ mod clusters;
 mod history;
 mod images;
 mod names;
+mod older;
 mod registries;
 mod selection;
 mod set;

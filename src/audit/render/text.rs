@@ -15,6 +15,7 @@ use super::series_text::write_series;
 use crate::alarms::warns_of_loss;
 use crate::assessment::Audit;
 use crate::cluster::BackupSet;
+use crate::older::is_about_older_backup;
 use crate::readiness::Readiness;
 use crate::render::RestoreStep;
 use crate::render::parts::{TIME_FORMAT, write_parts, write_vendor_checks};
@@ -155,7 +156,10 @@ fn write_only_cluster(
     } else {
         write_findings(out, set, Severity::Warning, &mut explained)?;
     }
-    if has_warnings {
+    let notes: Vec<_> =
+        set.findings_of(Severity::Info).filter(|note| is_about_older_backup(note) && !options.is_quiet).collect();
+    notes.iter().try_for_each(|note| write_message(out, note))?;
+    if has_warnings || !notes.is_empty() {
         writeln!(out)?;
     }
 

@@ -1,30 +1,19 @@
 //! Reports the older backups of a series that do not pass.
-//!
-//! A run that failed was reported while it was the newest, and is only a note now. An archive that has decayed since
-//! it was written is news, and causes a warning.
 
 use veritar_core::code::{self, Severity};
-use veritar_core::{Finding, FindingKind, base_name_str, escaped_short, parent_path_str};
+use veritar_core::{Finding, FindingKind, base_name_str, parent_path_str};
 use veritar_history::document::Overall;
 use veritar_history::{OlderChainFault, intended_path};
 
 use super::{Checks, finding};
+use crate::older::{decay_warning, failure_note, has_decayed, most_serious, unchecked_note};
 use crate::ordinary::backup::{Backup, Condition};
-use crate::readiness::MAX_REPEATED;
-use crate::record::{decay_warning, has_decayed};
 
 impl Checks<'_> {
     pub(super) fn report_older_failures(&mut self, newest: usize) {
         let older = self.backups.iter().enumerate().take(newest).rev().filter(|(_, backup)| !backup.is_deleted);
-        let mut findings: Vec<Finding> =
-            older.filter_map(|(position, backup)| self.failure_of(backup, position, newest)).collect();
-        findings.sort_by_key(Finding::precedence);
-        if findings.len() > MAX_REPEATED + 1 {
-            let more = findings.len() - MAX_REPEATED;
-            findings.truncate(MAX_REPEATED + 1);
-            findings[MAX_REPEATED].message = format!("{more} more archives do not pass; `veritar verify` lists them");
-        }
-        for finding in findings {
+        let findings = older.filter_map(|(position, backup)| self.failure_of(backup, position, newest)).collect();
+        for finding in most_serious(findings) {
             self.add(finding);
         }
     }
@@ -54,12 +43,9 @@ impl Checks<'_> {
             return None;
         }
 
-        let (path, reason) = (escaped_short(backup.path.as_bytes()), &problem.reason);
         let failure = match problem.kind {
-            FindingKind::Unchecked => {
-                finding(&code::AUDIT_OLDER_UNCHECKED, format!("{path} could not be checked: {reason}"))
-            }
-            _ => finding(&code::AUDIT_OLDER_DAMAGED, format!("{path} does not pass: {reason}")),
+            FindingKind::Unchecked => unchecked_note(&backup.path, &problem.reason),
+            _ => failure_note(&backup.path, &problem.reason),
         };
         // A second file of the newest run, such as its copy in `weekly`, is not old. A repeated attempt is.
         let is_of_newest_run = position + 1 == newest
