@@ -44,7 +44,8 @@ pub(crate) fn write_vendor_command(out: &mut dyn TextWriter, outcome: &Verificat
     if rules == "vendor-dtr-images" {
         out.prose(
             "",
-            "The directory rethink belongs to DTR's metadata. A backup of the images has docker/registry/v2.",
+            "The directory rethink belongs to DTR's metadata, whose check (vendor-dtr) is not met. \
+             A backup of the images has docker/registry/v2.",
         )?;
     }
     let Some(options) = &outcome.contents.reading_options else {

@@ -110,7 +110,9 @@ pub(super) fn write_vendor_checks(
         has_note = true;
     }
     if has_note {
-        out.prose("     why ", "The vendor's check looks only at names and counts. A restore needs more.")?;
+        let why = "The vendor's check looks only at names and counts. A restore needs more, so only `veritar verify` \
+            can pass on that check. For an audit, make complete backups with `veritar backup`.";
+        out.prose("     why ", why)?;
     }
     Ok(())
 }
