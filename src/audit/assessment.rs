@@ -49,8 +49,10 @@ impl Audit {
             let titles = titles.join(" and ");
             sentences.push(format!("The cluster was assumed to have only {titles}; use --parts if it has more."));
         }
-        if self.sets.iter().any(|set| !set.has_schedules) && self.options.max_age.is_none() {
-            sentences.push("The age of the backups was not checked; use --max-age to set a limit.".to_owned());
+        if self.sets.iter().any(|set| set.scheduled_parts < set.parts.len()) && self.options.max_age.is_none() {
+            let backups =
+                if self.sets.iter().any(|set| set.scheduled_parts > 0) { "some parts" } else { "the backups" };
+            sentences.push(format!("The age of {backups} was not checked; use --max-age to set a limit."));
         }
         sentences
     }
@@ -100,8 +102,9 @@ pub(crate) fn audit_with(
     let ignored = left_out.iter().filter_map(|cluster| cluster.id.clone()).collect();
     let ended = left_out.into_iter().filter(|cluster| !is_ignored(cluster)).filter_map(|cluster| cluster.id).collect();
 
+    let successors = all_series.unrecognised_successors();
     let sets: Vec<BackupSet> =
-        clusters.iter().map(|cluster| check_cluster(records, cluster, options, censuses)).collect();
+        clusters.iter().map(|cluster| check_cluster(records, cluster, &successors, options, censuses)).collect();
     let verdicts = sets.iter().map(|set| set.verdict).chain(series.counted().iter().map(|series| series.verdict));
     let mut verdict = verdicts.max().unwrap_or(Readiness::Undecided);
     // No other series can stand in for a cluster that the user has asked for.

@@ -1,7 +1,7 @@
 //! Builds the findings about older backups that do not pass, for both series and clusters.
 //!
 //! A run that failed was reported while it was the newest, and is only a note now. An archive that has decayed since
-//! it was written is news, and causes a warning.
+//! it was written is news, and causes a warning. So does a damaged copy of the newest backup.
 
 use veritar_core::code::{self, Severity};
 use veritar_core::{Finding, Location, escaped_short};

@@ -5,7 +5,7 @@
 //!
 //! A *record* is the JSON report on a verified archive. Archives are referred to by the index of their record.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 
 use jiff::{SignedDuration, Timestamp};
 use veritar_core::code::{self, Code, Severity};
@@ -38,10 +38,14 @@ const MISMATCH_CODES: [&Code; 4] = [
     &code::AUDIT_IMAGES_DELETED,
 ];
 
+/// Maps the record index of an archive to the newest file of its series, if that file is no part of a cluster.
+pub(crate) type UnrecognisedSuccessors<'a> = BTreeMap<usize, &'a str>;
+
 /// Selects the newest backup set of a cluster, checks it, and determines what to restore.
 pub(crate) fn check_cluster(
     records: &[ArchiveRecord],
     cluster: &Cluster,
+    successors: &UnrecognisedSuccessors<'_>,
     options: &AuditOptions,
     censuses: Censuses<'_>,
 ) -> BackupSet {
@@ -55,12 +59,13 @@ pub(crate) fn check_cluster(
     archives.sort_by_cached_key(|index| times.get(index).copied());
 
     let mut checks = SetChecks { history: &history, records, parts: &parts, options, findings: Vec::new() };
-    let mut has_schedules = true;
+    let mut scheduled_parts = 0;
     for part in &parts {
         let schedule = selection::schedule(part.kind, records, &times, options.restore_time);
-        has_schedules &= schedule.is_some();
+        scheduled_parts += usize::from(schedule.is_some());
         checks.check_status(part);
         checks.report_newer_failures(part, &candidates);
+        checks.report_successor(part, successors);
         checks.repeat_findings(part);
         checks.check_expectations(part, schedule.as_ref());
         checks.check_version(part);
@@ -100,7 +105,7 @@ pub(crate) fn check_cluster(
         to_restore,
         rehearsed,
         history: archives,
-        has_schedules,
+        scheduled_parts,
         repeated: options.series.repeated.clone(),
     }
 }
@@ -295,6 +300,18 @@ impl<'a> SetChecks<'a> {
             };
             self.add(code, format!("{failed} is newer than {selected}, but {state}"));
         }
+    }
+
+    /// Reports a job that has since written something else, such as an archive of the wrong directory.
+    fn report_successor(&mut self, part: &Part, successors: &UnrecognisedSuccessors<'_>) {
+        let Some(path) = part.archive.and_then(|index| successors.get(&index)) else { return };
+        let (path, selected) = (escaped_short(path.as_bytes()), self.name_of(part));
+        let message = format!("{path} is newer than {selected}, but is not recognised as a backup of the same part");
+        let mut finding = Finding::new(&code::AUDIT_NEWER_DAMAGED, Location::whole(), message);
+        let fix = "Check what the backup job archives, and run it again. If the file belongs to another job, rename it \
+            or add `--exclude-path`.";
+        finding.fix = Some(fix.to_owned());
+        self.findings.push(finding);
     }
 
     /// Copies the errors and warnings of the part's archive into the findings of the set.

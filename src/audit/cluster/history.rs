@@ -8,7 +8,7 @@ use std::collections::BTreeMap;
 use jiff::Timestamp;
 use veritar_core::{Finding, escaped_short, human_bytes};
 use veritar_history::cluster::{AuditedArchive as _, PartKind};
-use veritar_history::document::ArchiveRecord;
+use veritar_history::document::{ArchiveRecord, Overall};
 use veritar_history::{ItemChoices, is_much_smaller, usual_size};
 
 use crate::losses::{self, Censuses};
@@ -109,6 +109,11 @@ impl<'a> ClusterHistory<'a> {
     /// Returns a message if the archive of `part` is much smaller than earlier ones from the same node.
     pub(crate) fn shrinkage(&self, part: &Part) -> Option<String> {
         let record = self.records.get(part.archive?)?;
+        // The figures of an archive that could not be read, such as for lack of its passphrase, are incomplete.
+        if !record.is_comparable() && record.condition() != Overall::Fail {
+            return None;
+        }
+
         // The older archives are those before `record` in `passed`. Both refer into `records`, so `record` is found by
         // its address. If it did not pass, it is not in the list, and all passing archives count as older.
         let older = match self.passed.iter().position(|passed| std::ptr::eq(*passed, record)) {

@@ -14,6 +14,6 @@ mod registries;
 mod selection;
 mod set;
 
-pub(crate) use checks::check_cluster;
+pub(crate) use checks::{UnrecognisedSuccessors, check_cluster};
 pub(crate) use clusters::{Cluster, clusters};
 pub use set::BackupSet;

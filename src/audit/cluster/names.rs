@@ -3,12 +3,12 @@
 //! In `swarm-node1-2026-12-21.tar.gz`, the identifying word is `node1`. Dates, versions and generic words are ignored.
 
 use veritar_history::cluster::PartKind;
-use veritar_history::identifying_words;
+use veritar_history::{identifying_words, intended_path};
 
 /// Returns the identifying words of a file name. Words such as `swarm` and `ucp` are left out, because they only say
-/// which part of a cluster was backed up.
+/// which part of a cluster was backed up. So is the suffix of a temporary or rejected file.
 pub(crate) fn words(name: &str) -> impl Iterator<Item = &str> {
-    identifying_words(name).filter(|word| PartKind::of_file_name(word).is_none())
+    identifying_words(intended_path(name)).filter(|word| PartKind::of_file_name(word).is_none())
 }
 
 #[cfg(test)]

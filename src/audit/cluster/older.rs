@@ -1,10 +1,12 @@
-//! Reports the older archives of a cluster that do not pass. As in a series, only decay is more than a note.
+//! Reports the older archives of a cluster that do not pass.
 
 use std::collections::BTreeSet;
 
 use veritar_core::Finding;
+use veritar_core::code::Severity;
 use veritar_history::cluster::AuditedArchive as _;
 use veritar_history::document::{ArchiveRecord, Overall};
+use veritar_history::intended_path;
 
 use super::selection::Candidates;
 use crate::older::{decay_warning, failure_note, has_decayed, most_serious, unchecked_note};
@@ -24,23 +26,36 @@ pub(super) fn older_failures(
 
     let newest_first = archives.iter().rev().filter_map(|index| records.get(*index));
     let older = newest_first.filter(|record| !record.is_deleted && !reported.contains(&*record.source));
-    most_serious(older.filter_map(|record| failure_of(record, parts)).collect())
+    most_serious(older.filter_map(|record| failure_of(record, parts, records)).collect())
 }
 
-fn failure_of(record: &ArchiveRecord, parts: &[Part]) -> Option<Finding> {
+fn failure_of(record: &ArchiveRecord, parts: &[Part], records: &[ArchiveRecord]) -> Option<Finding> {
     let reason = record.failure().unwrap_or_default();
     if has_decayed(record) {
         return Some(decay_warning(record, &reason));
     }
 
     // The report has a list of its own for the archives that no worker has verified.
-    let is_of_audited_part = parts.iter().any(|part| record.part() == Some(part.kind));
-    if !is_of_audited_part || record.unverified.is_some() {
+    if record.unverified.is_some() {
         return None;
     }
+    let part = parts.iter().find(|part| record.part() == Some(part.kind))?;
+    let selected = records.get(part.archive?)?;
     match record.condition() {
         Overall::Pass => None,
+        Overall::Fail if is_of_same_run(record, selected) => {
+            Some(failure_note(&record.source, &reason).with_severity(Severity::Warning))
+        }
         Overall::Fail => Some(failure_note(&record.source, &reason)),
         Overall::Inconclusive | Overall::Error => Some(unchecked_note(&record.source, &reason)),
     }
+}
+
+/// Whether `record` is a second file of the run that made `selected`, such as its copy. A failed attempt is not.
+fn is_of_same_run(record: &ArchiveRecord, selected: &ArchiveRecord) -> bool {
+    let has_same_time = match (record.time_in_path, selected.time_in_path) {
+        (Some(time), Some(selected_time)) => time.start == selected_time.start,
+        _ => record.taken().is_some() && record.taken() == selected.taken(),
+    };
+    has_same_time && intended_path(&record.source) == record.source
 }

@@ -39,8 +39,8 @@ pub struct BackupSet {
     pub rehearsed: Vec<usize>,
     /// The record indexes of all archives of the cluster, including deleted ones, oldest first.
     pub history: Vec<usize>,
-    /// Whether each part was backed up on several days, so that its age could be checked without a limit.
-    pub has_schedules: bool,
+    /// The number of parts that were backed up on several days, so that their age could be checked without a limit.
+    pub(crate) scheduled_parts: usize,
     /// The options with which the archives were verified.
     pub(super) repeated: UserOptions,
 }

@@ -3,11 +3,12 @@
 //! A `ucp-2026-12-01.tar.gz` that holds the wrong directory is intact, recent and of the usual size. It must still not
 //! count as ready, because UCP cannot be restored from it.
 
+use jiff::Timestamp;
 use veritar_core::{base_name_str, parent_path_str};
-use veritar_history::cluster::PartKind;
+use veritar_history::cluster::{AuditedArchive as _, PartKind};
 use veritar_history::directory_words;
 
-use super::grouping::{File, Group};
+use super::grouping::{File, Group, Member};
 
 /// The number of components at the end of a path that can name a product, as in `dtr/2026/12/21/images.tar`.
 const NEAREST_COMPONENTS: usize = 5;
@@ -54,4 +55,25 @@ pub(super) fn is_convincing(group: &Group<'_>, sign: ClusterSign) -> bool {
     let names_product = |path: &str| path.rsplit('/').take(NEAREST_COMPONENTS).any(PartKind::is_product_in);
     !matches!(sign, ClusterSign::Name(PartKind::Images | PartKind::Dtr))
         || group.members.iter().any(|member| names_product(member.file.path()))
+}
+
+/// Returns the path of the last file of a series, if it is newer than all parts of a cluster there, and is none itself.
+pub(super) fn unrecognised_successor<'a>(group: &Group<'a>, now: Timestamp) -> Option<&'a str> {
+    let finished = group.members.iter().filter(|member| is_finished(member.file, now));
+    let newest = finished.clone().next_back()?;
+    let newest_part = finished.rev().find(|member| is_part(member.file))?;
+    (start(newest) > start(newest_part)).then(|| newest.file.path())
+}
+
+fn is_part(file: File<'_>) -> bool {
+    file.record().is_some_and(|record| record.part().is_some())
+}
+
+/// Whether a file exists, and neither its backup job nor its verification is still running.
+fn is_finished(file: File<'_>, now: Timestamp) -> bool {
+    !file.is_being_written(now) && file.record().is_none_or(|record| !record.is_deleted && record.unverified.is_none())
+}
+
+fn start(member: &Member<'_>) -> Option<Timestamp> {
+    Some(member.dated.time.as_ref()?.start)
 }

@@ -56,6 +56,7 @@ use veritar_history::document::{ArchiveRecord, Overall};
 use veritar_history::{AgeLimit, Loss, SeriesTable, date_in};
 
 use crate::alarms::warns_of_loss;
+use crate::cluster::UnrecognisedSuccessors;
 use crate::details::Details;
 use crate::losses::{Censuses, HiddenLoss};
 use crate::observations::Observations;
@@ -353,6 +354,16 @@ impl<'a> AllSeries<'a> {
         let groups = self.groups.iter().map(|(group, _)| group);
         let continued = groups.filter(|group| group.records().last().is_some_and(|(_, newest)| !newest.is_cold));
         continued.flat_map(Group::records).filter(|(_, record)| record.is_cold).map(|(index, _)| index).collect()
+    }
+
+    pub(crate) fn unrecognised_successors(&self) -> UnrecognisedSuccessors<'a> {
+        let mut successors = UnrecognisedSuccessors::new();
+        for (group, _) in self.groups.iter().filter(|(group, _)| self.why_left_out(group).is_none()) {
+            if let Some(path) = cluster_signs::unrecognised_successor(group, self.options.restore_time) {
+                successors.extend(group.records().map(|(index, _)| (index, path)));
+            }
+        }
+        successors
     }
 
     pub(crate) fn log(&self) {

@@ -85,19 +85,3 @@ fn the_loss_of_a_first_part_is_decay() {
     assert_eq!(shell.ok(&format!("for file in b/*; do split -d -b 40k $file $file.; rm $file; done; {AUDIT}")), "");
     assert!(shell.ok(&format!("rm $(readlink old).00; {AUDIT}")).contains("warning[audit/older-damaged]"));
 }
-
-#[test]
-fn a_cluster_audit_notes_an_older_archive_that_never_passed() {
-    let shell = Shell::new(&format!("cp -r '{}' b", support::corpus().join("cluster").display()));
-    let audit = "veritar audit b --no-steps --max-age 36500d";
-    assert!(!shell.ok(audit).contains("audit/older-"));
-    let quiet_report = shell.ok(&format!("{audit} -q"));
-
-    let older = "b/images-2026-11-19T112000Z.tgz";
-    shell.ok(&format!("head -c -100 b/images-* > truncated; mv truncated {older}; ! gzip -t {older} 2>/dev/null"));
-    let report = shell.ok(audit);
-    assert!(report.contains(&format!("info[audit/older-damaged] {older}")), "{report}");
-    assert_eq!(shell.ok(&format!("{audit} -q")), quiet_report);
-    assert!(!shell.ok(&format!("{audit} --parts swarm,ucp")).contains("audit/older-"));
-    shell.fails(&format!("{audit} --severity audit/older-damaged=error"), 1, &[]);
-}

@@ -1,5 +1,6 @@
 //! Every command says what veritar knows about an archive.
 
+mod clusters;
 mod corpus;
 mod decay;
 mod documents;

@@ -1,0 +1,90 @@
+//! The audit of a cluster accounts for the files that precede or follow the archives that it uses.
+
+use support::shell::Shell;
+use support::{corpus, program};
+
+const AUDIT: &str = "veritar audit b --no-steps --max-age 36500d";
+const OLDER: &str = "b/images-2026-11-19T112000Z.tgz";
+const NEWER: &str = "b/images-2026-11-20T122000Z.tgz";
+
+/// Copies the healthy backups of 2026-11-20 to the directory `b`.
+fn cluster() -> Shell {
+    Shell::new(&format!("cp -r '{}' b; cp b/images-* images; seq 999 > numbers", corpus().join("cluster").display()))
+}
+
+#[test]
+fn an_older_archive_that_never_passed_is_a_note() {
+    let shell = cluster();
+    assert!(!shell.ok(AUDIT).contains("audit/older-"));
+
+    shell.ok(&format!("head -c -100 images > {OLDER}; ! gzip -t {OLDER} 2>/dev/null"));
+    let report = shell.ok(AUDIT);
+    assert!(report.contains(&format!("info[audit/older-damaged] {OLDER}")), "{report}");
+    assert_eq!(shell.ok(&format!("{AUDIT} -q")), "");
+    assert!(!shell.ok(&format!("{AUDIT} --parts swarm,ucp")).contains("audit/older-"));
+    shell.fails(&format!("{AUDIT} --severity audit/older-damaged=error"), 1, &[]);
+}
+
+#[test]
+fn a_newer_file_with_other_content_is_a_failed_backup() {
+    for mishap in ["tar -cz numbers", "gzip < numbers", "cat numbers", "true"] {
+        let shell = cluster();
+        let report = shell.run(&format!("{mishap} > {NEWER}; {AUDIT} -q")).1;
+        let alarm = report.lines().find(|line| line.contains("[audit/newer-"));
+        assert!(alarm.is_some_and(|line| line.contains("T122000Z")), "{mishap}: {report}");
+
+        assert_eq!(shell.ok(&format!("mv {NEWER} {OLDER}; {AUDIT} -q")), "", "{mishap}: the job has recovered");
+    }
+}
+
+#[test]
+fn stored_results_do_not_hide_that_the_newest_archive_was_overwritten() {
+    let shell = cluster();
+    assert_eq!(shell.ok(&format!("cp images {NEWER}; {AUDIT} -q --results results")), "");
+    let report = shell.ok(&format!("tar -czf {NEWER} numbers; {AUDIT} -q --results results"));
+    assert!(report.contains(&format!("[audit/newer-failed] {NEWER}")), "{report}");
+    assert_eq!(shell.ok(&format!("{AUDIT} -q --exclude-path '*T122000Z.tgz'")), "");
+}
+
+#[test]
+fn a_damaged_copy_of_the_newest_archive_is_a_warning() {
+    let shell = cluster();
+    assert_eq!(shell.ok(&format!("mkdir b/weekly; cp b/*.tgz b/weekly; {AUDIT} -q")), "");
+    let report = shell.ok(&format!("truncate -s -100 b/weekly/ucp-*; {AUDIT} -q"));
+    assert!(report.contains("warning[audit/older-damaged] b/weekly/ucp-"), "{report}");
+}
+
+#[test]
+fn the_newer_files_of_other_jobs_cause_no_alarm() {
+    let shell = cluster();
+    shell.ok("tar -czf b/site-2026-11-20T122000Z.tgz numbers; cp numbers b/images-2026-11-20T122000Z.log");
+    assert_eq!(shell.ok(&format!("{AUDIT} -q")), "");
+}
+
+#[test]
+fn the_leftover_of_an_interrupted_copy_is_no_second_cluster() {
+    let shell = cluster();
+    shell.ok("head -c 300 b/ucp-* > leftover; touch -d 2026-11-19 leftover");
+    let report = shell.ok(&format!("mv leftover b/ucp-2026-11-19T111000Z.tgz.part; {AUDIT}"));
+    assert!(report.starts_with("READY 1 cluster") && report.contains(".tgz.part"), "{report}");
+}
+
+#[test]
+fn an_archive_without_its_passphrase_has_not_shrunk() {
+    if !program("openssl") {
+        return;
+    }
+    let shell = cluster();
+    shell.ok("rm b/images-*; for day in 15 16 17; do cp images b/images-2026-11-${day}T112000Z.tgz; done");
+    shell.ok(&format!("openssl enc -aes-256-cbc -pbkdf2 -pass file:numbers < images > {NEWER}"));
+    let report = shell.fails(AUDIT, 3, &[]);
+    assert!(!report.contains("audit/shrunk"), "{report}");
+}
+
+#[test]
+fn a_part_with_a_schedule_has_its_age_checked() {
+    let shell = cluster();
+    shell.ok("for day in 17 18 19; do cp images b/images-2026-11-${day}T112000Z.tgz; done");
+    let report = shell.fails("veritar audit b --no-steps", 1, &[]);
+    assert!(report.contains("audit/too-old") && report.contains("The age of some parts was not"), "{report}");
+}
