@@ -87,7 +87,7 @@ pub(crate) fn audit_with(
     let censuses = &|index| details.census(index);
     let all_series = AllSeries::new(records, observed, options, censuses);
     all_series.log();
-    let (mut clusters, mut unassigned) = crate::cluster::clusters(records, options, all_series.not_clusters());
+    let (mut clusters, mut unassigned) = crate::cluster::clusters(records, options, &all_series.outside_clusters());
     let series = all_series.audit(!clusters.is_empty(), details);
 
     if !options.clusters.is_empty() {
@@ -102,9 +102,9 @@ pub(crate) fn audit_with(
     let ignored = left_out.iter().filter_map(|cluster| cluster.id.clone()).collect();
     let ended = left_out.into_iter().filter(|cluster| !is_ignored(cluster)).filter_map(|cluster| cluster.id).collect();
 
-    let successors = all_series.unrecognised_successors();
+    let misfits = all_series.misfits();
     let sets: Vec<BackupSet> =
-        clusters.iter().map(|cluster| check_cluster(records, cluster, &successors, options, censuses)).collect();
+        clusters.iter().map(|cluster| check_cluster(records, cluster, &misfits, options, censuses)).collect();
     let verdicts = sets.iter().map(|set| set.verdict).chain(series.counted().iter().map(|series| series.verdict));
     let mut verdict = verdicts.max().unwrap_or(Readiness::Undecided);
     // No other series can stand in for a cluster that the user has asked for.

@@ -26,6 +26,14 @@ pub(crate) fn decay_warning(record: &ArchiveRecord, reason: &str) -> Finding {
     warning.with_severity(Severity::Warning)
 }
 
+/// Returns the warning about a second file of the newest run.
+pub(crate) fn copy_warning(path: &str, reason: &str) -> Finding {
+    let mut warning = failure_note(path, reason);
+    warning.why = Some("This file is from the same run as the newest backup, but cannot stand in for it.".to_owned());
+    warning.fix = Some("If the other file of that run passes, copy it again, or delete this one.".to_owned());
+    warning.with_severity(Severity::Warning)
+}
+
 pub(crate) fn failure_note(path: &str, reason: &str) -> Finding {
     let message = format!("{} does not pass: {reason}", escaped_short(path.as_bytes()));
     Finding::new(&code::AUDIT_OLDER_DAMAGED, Location::whole(), message)

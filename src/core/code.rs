@@ -1591,10 +1591,10 @@ codes! {
     AUDIT_NEWER_UNDECIDED = "audit/newer-undecided", Unchecked, Error, Inconclusive,
         "a newer backup of this part could not be checked",
         "The newer backup may be good, but veritar could not check it with the given passphrases and keys. The audit uses an older backup instead. A restore would lose all changes that were made after the older backup.",
-        "Run the audit again, and add the passphrase or key of the newer backup. The findings for that backup say what veritar needs.";
+        "Run `veritar verify` on the newer backup to see what is missing, such as its passphrase or key. Then run the audit again.";
     AUDIT_SHRUNK = "audit/shrunk", Incomplete, Warning, Fail,
         "a backup is much smaller than those before it",
-        "The backup passes all rules, but data that was in earlier backups may be missing.",
+        "Data that was in earlier backups may be missing.",
         "Use `veritar diff` to compare this backup with an earlier one. If the data was deleted on purpose, no action is needed.";
     AUDIT_TOO_OLD = "audit/too-old", Late, Error, Fail,
         "backup is older than allowed",

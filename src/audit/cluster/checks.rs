@@ -5,7 +5,7 @@
 //!
 //! A *record* is the JSON report on a verified archive. Archives are referred to by the index of their record.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeSet;
 
 use jiff::{SignedDuration, Timestamp};
 use veritar_core::code::{self, Code, Severity};
@@ -17,11 +17,13 @@ use veritar_history::{AgeLimit, AgeOrigin, BackupTime, CLOCK_TOLERANCE, Schedule
 use super::clusters::Cluster;
 use super::history::ClusterHistory;
 use super::images;
+use super::misfits::Misfit;
 use super::older::older_failures;
 use super::selection::{self, Candidates};
 use crate::acceptance::Acceptances;
 use crate::cluster::BackupSet;
 use crate::losses::Censuses;
+use crate::older::{is_about_older_backup, most_serious};
 use crate::options::AuditOptions;
 use crate::part::{Part, PartStatus};
 use crate::policy::exceeded_age_rules;
@@ -38,14 +40,11 @@ const MISMATCH_CODES: [&Code; 4] = [
     &code::AUDIT_IMAGES_DELETED,
 ];
 
-/// Maps the record index of an archive to the newest file of its series, if that file is no part of a cluster.
-pub(crate) type UnrecognisedSuccessors<'a> = BTreeMap<usize, &'a str>;
-
 /// Selects the newest backup set of a cluster, checks it, and determines what to restore.
 pub(crate) fn check_cluster(
     records: &[ArchiveRecord],
     cluster: &Cluster,
-    successors: &UnrecognisedSuccessors<'_>,
+    misfits: &[Misfit<'_>],
     options: &AuditOptions,
     censuses: Censuses<'_>,
 ) -> BackupSet {
@@ -56,16 +55,19 @@ pub(crate) fn check_cluster(
     let history = ClusterHistory::new(records, &cluster.archives, &times);
     let rehearsed = last_rehearsed(records, &cluster.archives);
     let mut archives = cluster.archives.clone();
-    archives.sort_by_cached_key(|index| times.get(index).copied());
+    // Of several files of one run, one that passes stands for the run.
+    let in_run = |record: &ArchiveRecord| {
+        (record.receipt.as_ref().map(|receipt| receipt.sequence), record.verdict == Overall::Pass)
+    };
+    archives.sort_by_cached_key(|index| (times.get(index).copied(), records.get(*index).map(in_run)));
 
     let mut checks = SetChecks { history: &history, records, parts: &parts, options, findings: Vec::new() };
     let mut scheduled_parts = 0;
     for part in &parts {
         let schedule = selection::schedule(part.kind, records, &times, options.restore_time);
         scheduled_parts += usize::from(schedule.is_some());
-        checks.check_status(part);
+        checks.check_status(part, candidates.newest_stated(&kinds));
         checks.report_newer_failures(part, &candidates);
-        checks.report_successor(part, successors);
         checks.repeat_findings(part);
         checks.check_expectations(part, schedule.as_ref());
         checks.check_version(part);
@@ -75,7 +77,11 @@ pub(crate) fn check_cluster(
         checks.findings.extend(history.losses(part, censuses, &options.items));
         checks.check_rehearsal(part, &rehearsed);
     }
-    checks.findings.extend(older_failures(&archives, &parts, &candidates, records));
+    let own_misfits = misfits.iter().rev().filter(|misfit| times.contains_key(&misfit.last_backup));
+    let (mut older, newer): (Vec<Finding>, Vec<Finding>) =
+        own_misfits.filter_map(|misfit| misfit.finding(&parts, records)).partition(is_about_older_backup);
+    older.extend(older_failures(&archives, &parts, &candidates, records));
+    checks.findings.extend(newer.into_iter().chain(most_serious(older)));
     checks.check_same_cluster();
     checks.check_order();
     checks.check_replica();
@@ -247,8 +253,8 @@ impl<'a> SetChecks<'a> {
         self.record(part).map_or_else(String::new, name)
     }
 
-    /// Reports a part that is missing, is much older than the other parts, or failed without stating an error.
-    fn check_status(&mut self, part: &Part) {
+    /// Reports a part that is missing, is much older than the `newest` archive, or failed without stating an error.
+    fn check_status(&mut self, part: &Part, newest: Option<&ArchiveRecord>) {
         let title = part.kind.title();
         let Some(record) = self.record(part) else {
             let note = if let Some(last) = self.history.last(part.kind)
@@ -267,12 +273,13 @@ impl<'a> SetChecks<'a> {
         match part.status {
             PartStatus::Present | PartStatus::Missing => {}
             PartStatus::Stale => {
-                let newest = self.parts.iter().filter_map(|part| Some(self.record(part)?.stated_time()?.start)).max();
-                let older = match (newest, record.taken()) {
+                let older = match (newest.and_then(ArchiveRecord::taken), record.taken()) {
                     (Some(newest), Some(taken)) => human_duration(newest.duration_since(taken).as_secs()),
                     _ => "an unknown time".to_owned(),
                 };
-                self.add(&code::AUDIT_PART_STALE, format!("{title}: {name} is {older} older than the newest part"));
+                let newest = newest.map(|newest| format!(", {}", self::name(newest))).unwrap_or_default();
+                let message = format!("{title}: {name} is {older} older than the newest part{newest}");
+                self.add(&code::AUDIT_PART_STALE, message);
             }
             PartStatus::Damaged | PartStatus::Undecided if record.error.is_none() && !has_errors(record) => {
                 self.add(&code::AUDIT_PART_DAMAGED, format!("{title}: {name} does not pass"));
@@ -300,18 +307,6 @@ impl<'a> SetChecks<'a> {
             };
             self.add(code, format!("{failed} is newer than {selected}, but {state}"));
         }
-    }
-
-    /// Reports a job that has since written something else, such as an archive of the wrong directory.
-    fn report_successor(&mut self, part: &Part, successors: &UnrecognisedSuccessors<'_>) {
-        let Some(path) = part.archive.and_then(|index| successors.get(&index)) else { return };
-        let (path, selected) = (escaped_short(path.as_bytes()), self.name_of(part));
-        let message = format!("{path} is newer than {selected}, but is not recognised as a backup of the same part");
-        let mut finding = Finding::new(&code::AUDIT_NEWER_DAMAGED, Location::whole(), message);
-        let fix = "Check what the backup job archives, and run it again. If the file belongs to another job, rename it \
-            or add `--exclude-path`.";
-        finding.fix = Some(fix.to_owned());
-        self.findings.push(finding);
     }
 
     /// Copies the errors and warnings of the part's archive into the findings of the set.
@@ -370,7 +365,6 @@ impl<'a> SetChecks<'a> {
         }
     }
 
-    /// Checks that the archive of a part has a plausible time, and meets `--max-age` or its schedule.
     /// Checks the age of a part, and whatever else the table of its series states.
     fn check_expectations(&mut self, part: &Part, schedule: Option<&Schedule>) {
         let Some(record) = self.record(part) else { return };
@@ -390,6 +384,7 @@ impl<'a> SetChecks<'a> {
         }
     }
 
+    /// Checks that the archive of a part has a plausible time, and meets `--max-age` or its schedule.
     fn check_age(
         &mut self,
         part: &Part,

@@ -1,19 +1,21 @@
 //! Audits the backups of Docker clusters.
 //!
 //! ```text
-//! records ──► clusters, registries ──► selection ──► checks, history, images, older ──► set
+//! records ──► clusters, registries ──► selection ──► checks, history, images, misfits, older ──► set
 //! ```
 
 mod checks;
 mod clusters;
 mod history;
 mod images;
+mod misfits;
 mod names;
 mod older;
 mod registries;
 mod selection;
 mod set;
 
-pub(crate) use checks::{UnrecognisedSuccessors, check_cluster};
+pub(crate) use checks::check_cluster;
 pub(crate) use clusters::{Cluster, clusters};
+pub(crate) use misfits::Misfit;
 pub use set::BackupSet;

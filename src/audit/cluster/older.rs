@@ -3,13 +3,12 @@
 use std::collections::BTreeSet;
 
 use veritar_core::Finding;
-use veritar_core::code::Severity;
 use veritar_history::cluster::AuditedArchive as _;
 use veritar_history::document::{ArchiveRecord, Overall};
 use veritar_history::intended_path;
 
 use super::selection::Candidates;
-use crate::older::{decay_warning, failure_note, has_decayed, most_serious, unchecked_note};
+use crate::older::{copy_warning, decay_warning, failure_note, has_decayed, unchecked_note};
 use crate::part::Part;
 
 /// Returns the findings about the `archives` that precede `parts`. They are record indexes, oldest first.
@@ -26,7 +25,7 @@ pub(super) fn older_failures(
 
     let newest_first = archives.iter().rev().filter_map(|index| records.get(*index));
     let older = newest_first.filter(|record| !record.is_deleted && !reported.contains(&*record.source));
-    most_serious(older.filter_map(|record| failure_of(record, parts, records)).collect())
+    older.filter_map(|record| failure_of(record, parts, records)).collect()
 }
 
 fn failure_of(record: &ArchiveRecord, parts: &[Part], records: &[ArchiveRecord]) -> Option<Finding> {
@@ -43,9 +42,7 @@ fn failure_of(record: &ArchiveRecord, parts: &[Part], records: &[ArchiveRecord])
     let selected = records.get(part.archive?)?;
     match record.condition() {
         Overall::Pass => None,
-        Overall::Fail if is_of_same_run(record, selected) => {
-            Some(failure_note(&record.source, &reason).with_severity(Severity::Warning))
-        }
+        Overall::Fail if is_of_same_run(record, selected) => Some(copy_warning(&record.source, &reason)),
         Overall::Fail => Some(failure_note(&record.source, &reason)),
         Overall::Inconclusive | Overall::Error => Some(unchecked_note(&record.source, &reason)),
     }

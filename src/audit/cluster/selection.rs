@@ -107,6 +107,12 @@ impl<'a> Candidates<'a> {
         self.set_until(Timestamp::MAX, kinds)
     }
 
+    /// Returns the newest archive of `kinds` that has a stated time, whether or not it passes.
+    pub(crate) fn newest_stated(&self, kinds: &[PartKind]) -> Option<&'a ArchiveRecord> {
+        let stated = self.archives.iter().filter(|archive| archive.is_stated && kinds.contains(&archive.kind));
+        self.records.get(stated.max_by_key(|archive| archive.taken)?.index)
+    }
+
     /// Returns the newest passing archive of each of `kinds`, however old it is, or else the newest that is only
     /// flawed. Parts with neither are left out.
     pub(crate) fn newest_restorable(&self, kinds: &[PartKind]) -> Vec<Part> {

@@ -48,7 +48,11 @@ pub struct BackupSet {
 impl BackupSet {
     /// Whether a quiet audit prints the set even if it is ready.
     pub(crate) fn has_alarm(&self, options: &AuditOptions) -> bool {
-        self.findings.iter().any(|finding| is_alarming_in_cluster(finding, &options.lowered))
+        self.alarms(options).next().is_some()
+    }
+
+    pub(crate) fn alarms(&self, options: &AuditOptions) -> impl Iterator<Item = &Finding> {
+        self.findings.iter().filter(|finding| is_alarming_in_cluster(finding, &options.lowered))
     }
 
     /// Returns the findings of one severity, the most serious first.

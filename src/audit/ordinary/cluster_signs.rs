@@ -3,12 +3,15 @@
 //! A `ucp-2026-12-01.tar.gz` that holds the wrong directory is intact, recent and of the usual size. It must still not
 //! count as ready, because UCP cannot be restored from it.
 
+use std::cmp::Ordering;
+
 use jiff::Timestamp;
 use veritar_core::{base_name_str, parent_path_str};
 use veritar_history::cluster::{AuditedArchive as _, PartKind};
 use veritar_history::directory_words;
 
 use super::grouping::{File, Group, Member};
+use crate::cluster::Misfit;
 
 /// The number of components at the end of a path that can name a product, as in `dtr/2026/12/21/images.tar`.
 const NEAREST_COMPONENTS: usize = 5;
@@ -57,16 +60,39 @@ pub(super) fn is_convincing(group: &Group<'_>, sign: ClusterSign) -> bool {
         || group.members.iter().any(|member| names_product(member.file.path()))
 }
 
-/// Returns the path of the last file of a series, if it is newer than all parts of a cluster there, and is none itself.
-pub(super) fn unrecognised_successor<'a>(group: &Group<'a>, now: Timestamp) -> Option<&'a str> {
-    let finished = group.members.iter().filter(|member| is_finished(member.file, now));
-    let newest = finished.clone().next_back()?;
-    let newest_part = finished.rev().find(|member| is_part(member.file))?;
-    (start(newest) > start(newest_part)).then(|| newest.file.path())
+/// Returns the finished files of a series that are no backups of its part, oldest first. Of those that follow its last
+/// backup of that part, only the newest is returned.
+pub(super) fn misfits<'a>(group: &Group<'a>, now: Timestamp) -> Vec<Misfit<'a>> {
+    let finished: Vec<&Member<'a>> = group.members.iter().filter(|member| is_finished(member.file, now)).collect();
+    let only_part = only_part(&finished);
+    let fits = |member: &Member<'_>| part(member.file).is_some_and(|part| only_part.is_none_or(|only| part == only));
+    let Some(last_fit) = finished.iter().rfind(|member| fits(member)) else { return Vec::new() };
+    let Some(last_backup) = last_fit.file.index() else { return Vec::new() };
+
+    let describe = |(position, member): (usize, &&Member<'a>)| {
+        let (path, start) = (member.file.path(), start(member));
+        let order = start.cmp(&self::start(last_fit));
+        let is_reported = match order {
+            Ordering::Greater => position + 1 == finished.len(),
+            Ordering::Equal | Ordering::Less => member.file.record().is_some(),
+        };
+        (is_reported && !fits(member)).then_some(Misfit { path, start, last_backup, order })
+    };
+    finished.iter().enumerate().filter_map(describe).collect()
 }
 
-fn is_part(file: File<'_>) -> bool {
-    file.record().is_some_and(|record| record.part().is_some())
+/// Returns the part that the names of a series promise, unless its job has alternated between several parts.
+fn only_part(members: &[&Member<'_>]) -> Option<PartKind> {
+    let last_as_named = members
+        .iter()
+        .rposition(|member| part(member.file).is_some_and(|part| named_part(member.file) == Some(part)))?;
+    let mut parts = members.iter().take(last_as_named + 1).filter_map(|member| part(member.file));
+    let named = parts.next_back()?;
+    parts.all(|part| part == named).then_some(named)
+}
+
+fn part(file: File<'_>) -> Option<PartKind> {
+    file.record()?.part()
 }
 
 /// Whether a file exists, and neither its backup job nor its verification is still running.

@@ -56,7 +56,7 @@ use veritar_history::document::{ArchiveRecord, Overall};
 use veritar_history::{AgeLimit, Loss, SeriesTable, date_in};
 
 use crate::alarms::warns_of_loss;
-use crate::cluster::UnrecognisedSuccessors;
+use crate::cluster::Misfit;
 use crate::details::Details;
 use crate::losses::{Censuses, HiddenLoss};
 use crate::observations::Observations;
@@ -356,14 +356,17 @@ impl<'a> AllSeries<'a> {
         continued.flat_map(Group::records).filter(|(_, record)| record.is_cold).map(|(index, _)| index).collect()
     }
 
-    pub(crate) fn unrecognised_successors(&self) -> UnrecognisedSuccessors<'a> {
-        let mut successors = UnrecognisedSuccessors::new();
-        for (group, _) in self.groups.iter().filter(|(group, _)| self.why_left_out(group).is_none()) {
-            if let Some(path) = cluster_signs::unrecognised_successor(group, self.options.restore_time) {
-                successors.extend(group.records().map(|(index, _)| (index, path)));
-            }
-        }
-        successors
+    pub(crate) fn misfits(&self) -> Vec<Misfit<'a>> {
+        let audited = self.groups.iter().map(|(group, _)| group).filter(|group| self.why_left_out(group).is_none());
+        audited.flat_map(|group| cluster_signs::misfits(group, self.options.restore_time)).collect()
+    }
+
+    /// Returns the record indexes of the archives that no cluster uses: those that the user has declared to be
+    /// something else, and those that a job is still writing to follow an earlier archive.
+    pub(crate) fn outside_clusters(&self) -> BTreeSet<usize> {
+        let later_files = self.groups.iter().flat_map(|(group, _)| group.members.iter().skip(1));
+        let unfinished = later_files.filter(|member| member.file.is_being_written(self.options.restore_time));
+        unfinished.filter_map(|member| member.file.index()).chain(self.not_clusters.iter().copied()).collect()
     }
 
     pub(crate) fn log(&self) {
@@ -372,10 +375,6 @@ impl<'a> AllSeries<'a> {
                 group.log(&self.options.grouping);
             }
         }
-    }
-
-    pub(crate) fn not_clusters(&self) -> &BTreeSet<usize> {
-        &self.not_clusters
     }
 
     /// Checks each series that is not just the backups of a cluster. `has_cluster` says whether the audit has found

@@ -83,7 +83,7 @@ pub fn write_audit_with(
         sets if options.is_quiet
             && sets.iter().all(|set| set.verdict == Readiness::Ready && !set.has_alarm(&audit.options)) => {}
         [set] => write_only_cluster(out, set, records, options)?,
-        sets => write_clusters(out, sets, records, options)?,
+        _ => write_clusters(out, audit, records, options)?,
     }
     write_series(out, audit, records, options)?;
 
@@ -172,19 +172,23 @@ fn write_only_cluster(
     out.prose("", hint)
 }
 
-/// Writes an overview of several clusters. There can be dozens, so those that are ready get only their header.
+/// Writes an overview of several clusters. There can be dozens, so those that are ready get only their alarms.
 fn write_clusters(
     out: &mut dyn TextWriter,
-    sets: &[BackupSet],
+    audit: &Audit,
     records: &[ArchiveRecord],
     options: AuditTextOptions,
 ) -> io::Result<()> {
+    let sets = &audit.sets;
     let mut explained = Explained::new();
     for set in sets {
         write_header(out, Some(set.verdict), set, records)?;
         if set.verdict != Readiness::Ready {
             write_set(out, set, records, &mut explained)?;
         }
+        // `write_set` has printed the errors.
+        let mut alarms = set.alarms(&audit.options).filter(|alarm| alarm.severity != Severity::Error);
+        alarms.try_for_each(|alarm| write_message(out, alarm))?;
     }
 
     writeln!(out, "\nTo see the warnings and restore steps of one cluster: --cluster ID")?;

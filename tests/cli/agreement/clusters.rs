@@ -27,7 +27,7 @@ fn an_older_archive_that_never_passed_is_a_note() {
 
 #[test]
 fn a_newer_file_with_other_content_is_a_failed_backup() {
-    for mishap in ["tar -cz numbers", "gzip < numbers", "cat numbers", "true"] {
+    for mishap in ["tar -cz numbers", "cat b/dtr-*", "gzip < numbers", "cat numbers", "true"] {
         let shell = cluster();
         let report = shell.run(&format!("{mishap} > {NEWER}; {AUDIT} -q")).1;
         let alarm = report.lines().find(|line| line.contains("[audit/newer-"));
@@ -52,6 +52,7 @@ fn a_damaged_copy_of_the_newest_archive_is_a_warning() {
     assert_eq!(shell.ok(&format!("mkdir b/weekly; cp b/*.tgz b/weekly; {AUDIT} -q")), "");
     let report = shell.ok(&format!("truncate -s -100 b/weekly/ucp-*; {AUDIT} -q"));
     assert!(report.contains("warning[audit/older-damaged] b/weekly/ucp-"), "{report}");
+    assert!(!report.contains("cannot be used"), "the original is intact: {report}");
 }
 
 #[test]
@@ -87,4 +88,59 @@ fn a_part_with_a_schedule_has_its_age_checked() {
     shell.ok("for day in 17 18 19; do cp images b/images-2026-11-${day}T112000Z.tgz; done");
     let report = shell.fails("veritar audit b --no-steps", 1, &[]);
     assert!(report.contains("audit/too-old") && report.contains("The age of some parts was not"), "{report}");
+}
+
+#[test]
+fn a_series_may_hold_several_parts_if_its_job_has_always_mixed_them() {
+    let shell = cluster();
+    shell.ok("mv b/dtr-* metadata; rm b/images-*");
+    for day in [19, 20] {
+        shell.ok(&format!("cp metadata b/dtr-2026-11-{day}T111500Z.tgz; cp images b/dtr-2026-11-{day}T112000Z.tgz"));
+    }
+    assert_eq!(shell.ok(&format!("{AUDIT} -q")), "");
+}
+
+#[test]
+fn an_older_file_with_other_content_is_a_note_and_such_a_copy_is_a_warning() {
+    let shell = cluster();
+    let report = shell.ok(&format!("tar -czf {OLDER} numbers; {AUDIT}"));
+    assert!(report.contains(&format!("info[audit/older-damaged] {OLDER}")), "{report}");
+
+    shell.ok("mkdir b/weekly; cp b/*-20T* b/weekly; tar -czf b/weekly/images-* numbers");
+    let report = shell.ok(&format!("{AUDIT} -q"));
+    assert!(report.contains("warning[audit/older-damaged] b/weekly/images-"), "{report}");
+}
+
+#[test]
+fn the_temporary_file_of_a_running_job_is_not_a_backup_yet() {
+    let shell = cluster();
+    shell.ok("head -c 300 b/swarm-* > start; mv start b/swarm-2026-11-22T110400Z.tgz.tmp");
+    let audit = "veritar audit b --no-steps -q --at 2026-11-22T11:06:00Z";
+    assert_eq!(shell.ok(&format!("touch -d 2026-11-22T11:05:00Z b/*.tmp; {audit}")), "");
+    shell.fails(&format!("touch -d 2026-11-22T10:05:00Z b/*.tmp; {audit} >&2"), 1, &[".tgz.tmp"]);
+}
+
+#[test]
+fn a_stale_part_is_compared_with_the_archive_that_makes_it_stale() {
+    let shell = cluster();
+    // The images of the day before are just recent enough, and pass.
+    let report = shell.fails(&format!("true > b/images-2026-11-21T112000Z.tgz; {AUDIT}"), 1, &[]);
+    let stale = report.lines().find(|line| line.starts_with("error[audit/part-stale] Swarm"));
+    assert!(
+        stale.is_some_and(|line| line.contains("images-2026-11-21T") && !line.contains("is 16 minutes")),
+        "{report}"
+    );
+}
+
+#[test]
+fn a_quiet_audit_of_several_clusters_names_the_cause_of_its_report() {
+    let shell = cluster();
+    let corpus = corpus();
+    let corpus = corpus.display();
+    shell.ok(&format!("mkdir b/stage; cp '{corpus}/good/swarm-autolock.tgz' b/stage/swarm-2026-11-20.tgz"));
+    let audit = format!("{AUDIT} -q --unlock-key-file '{corpus}/unlock-key'");
+    assert_eq!(shell.ok(&audit), "");
+    let report = shell.ok(&format!("tar -czf b/stage/swarm-2026-11-21.tgz numbers; {audit}"));
+    assert!(report.starts_with("READY 2 clusters"), "{report}");
+    assert!(report.contains("[audit/newer-failed] b/stage/swarm-2026-11-21.tgz"), "{report}");
 }

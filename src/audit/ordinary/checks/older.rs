@@ -6,7 +6,7 @@ use veritar_history::document::Overall;
 use veritar_history::{OlderChainFault, intended_path};
 
 use super::{Checks, finding};
-use crate::older::{decay_warning, failure_note, has_decayed, most_serious, unchecked_note};
+use crate::older::{copy_warning, decay_warning, failure_note, has_decayed, most_serious, unchecked_note};
 use crate::ordinary::backup::{Backup, Condition};
 
 impl Checks<'_> {
@@ -43,15 +43,17 @@ impl Checks<'_> {
             return None;
         }
 
-        let failure = match problem.kind {
-            FindingKind::Unchecked => unchecked_note(&backup.path, &problem.reason),
-            _ => failure_note(&backup.path, &problem.reason),
-        };
         // A second file of the newest run, such as its copy in `weekly`, is not old. A repeated attempt is.
         let is_of_newest_run = position + 1 == newest
             && backup.start() == self.backups.get(newest)?.start()
             && intended_path(&backup.path) == backup.path;
-        Some(if is_of_newest_run { failure.with_severity(Severity::Warning) } else { failure })
+        let (path, reason) = (&backup.path, &problem.reason);
+        Some(match problem.kind {
+            FindingKind::Unchecked if is_of_newest_run => unchecked_note(path, reason).with_severity(Severity::Warning),
+            FindingKind::Unchecked => unchecked_note(path, reason),
+            _ if is_of_newest_run => copy_warning(path, reason),
+            _ => failure_note(path, reason),
+        })
     }
 
     /// Whether the file is left over from a split archive that was intact, and has lost its first part.
