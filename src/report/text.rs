@@ -371,10 +371,12 @@ fn write_content_facts(out: &mut dyn TextWriter, outcome: &Verification) -> io::
         write_row(out, "unchecked", gap)?;
     }
     if has_no_checksums(outcome) {
-        out.prose(
-            &row_label("checksums"),
-            "none, because a plain tar has no checksums for its content; a changed file could go unnoticed",
-        )?;
+        let gap = if has_product_rules(outcome) {
+            "none in a plain tar, so a change could go unnoticed in a file that has no checksum of its own"
+        } else {
+            "none, because a plain tar has no checksums for its content; a changed file could go unnoticed"
+        };
+        out.prose(&row_label("checksums"), gap)?;
     }
     Ok(())
 }
@@ -397,17 +399,22 @@ fn write_applied_rules(out: &mut dyn TextWriter, outcome: &Verification) -> io::
     Ok(())
 }
 
-/// Whether a changed file would go unnoticed, because the tar has no outer layer with a checksum, no sidecar file to
-/// compare it with, and no rules for its content. A checksum list that has revealed a changed file also counts.
+/// Whether the rules of a product apply. They verify the checksums that some of its files have.
+pub(crate) fn has_product_rules(outcome: &Verification) -> bool {
+    outcome.rules.iter().any(|applied| applied.has_product_rules)
+}
+
+/// Whether a changed file could go unnoticed, because the tar has no outer layer with a checksum, no sidecar file to
+/// compare it with, and no checksum list that a rule requires or that has revealed a changed file.
 pub(crate) fn has_no_checksums(outcome: &Verification) -> bool {
     let is_tar = outcome.packaging().container == Some(Container::Tar);
-    let has_content_rules = outcome.rules.iter().any(|applied| applied.has_product_rules || applied.compares_checksums);
+    let has_checksum_list = outcome.rules.iter().any(|applied| applied.compares_checksums);
     let has_found_change = outcome
         .findings
         .iter()
         .any(|finding| [&code::CHECKSUM_DIFFERS, &code::CHECKSUM_MISMATCH].contains(&finding.code));
     is_tar
-        && !has_content_rules
+        && !has_checksum_list
         && !has_found_change
         && outcome.compared.iter().all(|comparison| comparison.agrees.is_none())
         && outcome.packaging().layers.iter().all(|layer| layer.format == LayerFormat::OpenSsl)

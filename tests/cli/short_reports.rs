@@ -234,3 +234,22 @@ fn advice_for_a_path_into_an_inner_archive_can_be_followed() {
         shell.fails(&format!("veritar extract o.tar --to out 'in.tgz!etc' {arguments}"), exit_code, &[hint]);
     }
 }
+
+#[test]
+fn the_rules_of_a_product_do_not_hide_that_a_plain_tar_can_change_unnoticed() {
+    if !program("script") {
+        return;
+    }
+    let shell = Shell::new(
+        r#"rows=dtr-backup-v2.7.5/rethink/properties; mkdir -p $rows; echo '{"key": "a", "value": "old"}' > $rows/0
+        tar -cf original.tar dtr-*; sed 's/"old"/"new"/' original.tar > dtr.tar; tar -xOf dtr.tar | grep -q new"#,
+    );
+    let reports = || (shell.ok("veritar verify dtr.tar"), words(&screen(&shell, "veritar verify dtr.tar").join(" ")));
+    let (full, short) = reports();
+    assert!(full.contains("dtr-2.2") && full.contains("could go unnoticed"), "{full}");
+    assert!(short.contains("changed bytes"), "{short}");
+
+    shell.ok("sha256sum dtr.tar > dtr.tar.sha256");
+    let (full, short) = reports();
+    assert!(!full.contains("could go unnoticed") && !short.contains("changed bytes"), "{full}{short}");
+}

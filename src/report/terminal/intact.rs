@@ -18,8 +18,8 @@ use veritar_verify::{Integrity, Verification};
 use crate::prose::{TextWriter, columns, words, wrapped_lines};
 use crate::row::wide_row_label;
 use crate::text::{
-    DIMMED, RESTORE_ADVICE, YELLOW, describe_parts, doubt, doubting_warning, has_no_checksums, relies_on_receipt,
-    styled_verdict,
+    DIMMED, RESTORE_ADVICE, YELLOW, describe_parts, doubt, doubting_warning, has_no_checksums, has_product_rules,
+    relies_on_receipt, styled_verdict,
 };
 use crate::vendor::{vendor_result, write_vendor_check};
 
@@ -259,7 +259,12 @@ pub(crate) fn missing_authentication(outcome: &Verification) -> Option<&'static 
 
 /// Names what cannot be checked if the archive is a tar that no checksum covers.
 pub fn missing_checksums(outcome: &Verification) -> Option<&'static str> {
-    has_no_checksums(outcome).then_some("changed bytes (tar has no checksums)")
+    let gap = if has_product_rules(outcome) {
+        "some changed bytes (tar has no checksums)"
+    } else {
+        "changed bytes (tar has no checksums)"
+    };
+    has_no_checksums(outcome).then_some(gap)
 }
 
 /// Describes the data that this kind of backup never contains.
