@@ -23,7 +23,7 @@ use veritar_io::{Spool, SpooledPiece};
 use crate::assessment::Audit;
 use crate::ordinary::Series;
 use crate::readiness::MAX_REPEATED;
-use crate::record::without_secret_names;
+use crate::record::{has_verified_layer, without_secret_names};
 
 /// The maximum number of blobs in a compressed record. Longer lists are stored uncompressed, because they do not
 /// compress and the summary needs them anyway.
@@ -231,11 +231,16 @@ fn take_essential_findings(record: &mut ArchiveRecord) -> Vec<Finding> {
 /// Reduces a record to the fields that [`audit()`](super::audit) reads. The restore steps need the whole record.
 #[must_use]
 pub fn summarize(mut record: ArchiveRecord) -> ArchiveRecord {
-    // Only the backups of a series are compared by their digests and files.
+    // Only the backups of a series are compared by their digests and files. Of those of a cluster, only copies are
+    // compared, and only if they would not show their own damage.
     let is_of_cluster = record.rules.iter().any(|rules| PartKind::of_product(&rules.product).is_some());
+    let has_compared_copies = is_of_cluster && !has_verified_layer(&record);
     if is_of_cluster {
-        (record.digests, record.content) = (BTreeMap::new(), None);
+        record.digests = BTreeMap::new();
+        record.content.take_if(|_| !has_compared_copies);
     }
+    record.compared.retain(|digest| has_compared_copies && digest.agrees == Some(true));
+    record.compared.shrink_to_fit();
     if let Some(facts) = &mut record.facts {
         facts.census = None;
         if !is_of_cluster {
@@ -266,7 +271,6 @@ pub fn summarize(mut record: ArchiveRecord) -> ArchiveRecord {
         facts,
         findings,
         rules,
-        compared: Vec::new(),
         layers,
         secrets: None,
         relaxed: Vec::new(),

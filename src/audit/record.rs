@@ -6,6 +6,7 @@ use veritar_history::cluster::{AuditedArchive as _, PartKind};
 use veritar_history::document::{ArchiveRecord, Finding};
 use veritar_history::{BackupFile, Facts, OtherFile};
 use veritar_steps::{flaws, severity_options};
+use veritar_verify::Integrity;
 
 use crate::options::AuditOptions;
 
@@ -82,4 +83,9 @@ pub(crate) fn offer_flawed(record: &ArchiveRecord) -> Option<String> {
         record.source,
         record.failure()?
     ))
+}
+
+/// Whether a layer of the archive, such as its compression, has a checksum that matches.
+pub(crate) fn has_verified_layer(record: &ArchiveRecord) -> bool {
+    record.layers.iter().any(|layer| layer.integrity.as_deref() == Some(Integrity::Verified.as_str()))
 }

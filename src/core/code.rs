@@ -1592,6 +1592,10 @@ codes! {
         "a newer backup of this part could not be checked",
         "The newer backup may be good, but veritar could not check it with the given passphrases and keys. The audit uses an older backup instead. A restore would lose all changes that were made after the older backup.",
         "Run `veritar verify` on the newer backup to see what is missing, such as its passphrase or key. Then run the audit again.";
+    AUDIT_COPIES_DIFFER = "audit/copies-differ", Unchecked, Error, Inconclusive,
+        "two copies of a backup differ",
+        "One of the copies has changed since the backup was made. A plain tar has no checksums that could show which one.",
+        "`veritar diff` names the members that differ. Replace the damaged copy. Compress later backups or keep a checksum file with them, so that damage can be recognised.";
     AUDIT_SHRUNK = "audit/shrunk", Incomplete, Warning, Fail,
         "a backup is much smaller than those before it",
         "Data that was in earlier backups may be missing.",

@@ -7,14 +7,15 @@
 
 use std::collections::BTreeSet;
 
-use jiff::{SignedDuration, Timestamp};
 use veritar_core::code::{self, Code, Severity};
 use veritar_core::{Area, Finding, Location, escaped_short, human_duration};
 use veritar_history::cluster::{AuditedArchive as _, PartKind, registry_origin};
 use veritar_history::document::{ArchiveRecord, Overall, Unverified};
-use veritar_history::{AgeLimit, AgeOrigin, BackupTime, CLOCK_TOLERANCE, Schedule, SeriesTable, TimeSource};
+use veritar_history::{BackupTime, TimeSource};
 
 use super::clusters::Cluster;
+use super::copies::AllCopies;
+use super::expectations::Expectations;
 use super::history::ClusterHistory;
 use super::images;
 use super::misfits::Misfit;
@@ -26,10 +27,7 @@ use crate::losses::Censuses;
 use crate::older::{is_about_older_backup, most_serious};
 use crate::options::AuditOptions;
 use crate::part::{Part, PartStatus};
-use crate::policy::exceeded_age_rules;
 use crate::readiness::{Readiness, is_repeated, repeated};
-use crate::record::DATED_BY_CONTENT;
-use crate::required::check_required;
 use crate::run_warnings::run_warnings;
 
 /// Errors with these codes mean that parts which passed individually do not fit together.
@@ -48,7 +46,8 @@ pub(crate) fn check_cluster(
     options: &AuditOptions,
     censuses: Censuses<'_>,
 ) -> BackupSet {
-    let candidates = Candidates::new(records, &cluster.archives, options);
+    let copies = AllCopies::new(&cluster.archives, records);
+    let candidates = Candidates::new(records, &copies.without_damaged(&cluster.archives), options);
     let kinds = expected_parts(records, cluster, options);
     let parts = candidates.newest_set(&kinds);
     let times = selection::times(records, &cluster.archives, options.restore_time);
@@ -62,6 +61,7 @@ pub(crate) fn check_cluster(
     archives.sort_by_cached_key(|index| (times.get(index).copied(), records.get(*index).map(in_run)));
 
     let mut checks = SetChecks { history: &history, records, parts: &parts, options, findings: Vec::new() };
+    let expectations = Expectations { records, parts: &parts, options };
     let mut scheduled_parts = 0;
     for part in &parts {
         let schedule = selection::schedule(part.kind, records, &times, options.restore_time);
@@ -69,7 +69,7 @@ pub(crate) fn check_cluster(
         checks.check_status(part, candidates.newest_stated(&kinds));
         checks.report_newer_failures(part, &candidates);
         checks.repeat_findings(part);
-        checks.check_expectations(part, schedule.as_ref());
+        checks.findings.extend(expectations.check(part, schedule.as_ref(), &candidates));
         checks.check_version(part);
         if let Some(message) = history.shrinkage(part) {
             checks.add(&code::AUDIT_SHRUNK, message);
@@ -78,8 +78,9 @@ pub(crate) fn check_cluster(
         checks.check_rehearsal(part, &rehearsed);
     }
     let own_misfits = misfits.iter().rev().filter(|misfit| times.contains_key(&misfit.last_backup));
+    let of_misfits = own_misfits.filter_map(|misfit| misfit.finding(&parts, records));
     let (mut older, newer): (Vec<Finding>, Vec<Finding>) =
-        own_misfits.filter_map(|misfit| misfit.finding(&parts, records)).partition(is_about_older_backup);
+        of_misfits.chain(copies.findings(&parts, records)).partition(is_about_older_backup);
     older.extend(older_failures(&archives, &parts, &candidates, records));
     checks.findings.extend(newer.into_iter().chain(most_serious(older)));
     checks.check_same_cluster();
@@ -365,85 +366,6 @@ impl<'a> SetChecks<'a> {
         }
     }
 
-    /// Checks the age of a part, and whatever else the table of its series states.
-    fn check_expectations(&mut self, part: &Part, schedule: Option<&Schedule>) {
-        let Some(record) = self.record(part) else { return };
-        // Only `--ignore-cluster` leaves out the backups of a cluster.
-        let table = self.options.grouping.tables.of(&record.source).filter(|table| !table.is_ignored);
-        let first = self.findings.len();
-        self.check_age(part, record, table, schedule);
-        self.findings.extend(exceeded_age_rules(record, self.options));
-
-        let Some(table) = table else { return };
-        if record.is_intact() {
-            self.findings.extend(check_required(table, &name(record), record.facts.as_slice()));
-        }
-        let severities = self.options.severities.with(&table.severities);
-        for finding in &mut self.findings[first..] {
-            *finding = severities.apply(finding.clone());
-        }
-    }
-
-    /// Checks that the archive of a part has a plausible time, and meets `--max-age` or its schedule.
-    fn check_age(
-        &mut self,
-        part: &Part,
-        record: &ArchiveRecord,
-        table: Option<&SeriesTable>,
-        schedule: Option<&Schedule>,
-    ) {
-        if registry_origin::is_undated_storage(record) && self.parts.iter().any(|part| part.kind == PartKind::Dtr) {
-            return;
-        }
-        let Some(taken) = record.taken() else {
-            let message = format!("{}: the time at which {} was made is unknown", part.kind.title(), name(record));
-            return self.add(&code::AUDIT_TIME_UNKNOWN, message);
-        };
-
-        let limit = AgeLimit::of(table, self.options.max_age, schedule);
-        if taken > self.options.restore_time.saturating_add(CLOCK_TOLERANCE).unwrap_or(Timestamp::MAX) {
-            let message = format!("{}: {} is dated in the future", part.kind.title(), name(record));
-            // The real age is unknown, so the backup counts as too old if `--max-age` sets a limit.
-            let has_limit =
-                limit.is_some_and(|limit| limit.origin != AgeOrigin::Schedule && limit.max_age < SignedDuration::MAX);
-            let code = if has_limit { &code::AUDIT_TOO_OLD } else { &code::AUDIT_TIME_UNKNOWN };
-            self.add(code, message);
-            if let Some(finding) = self.findings.last_mut() {
-                finding.why = Some(
-                    "The age of the backup is unknown, because a clock was wrong when it was made or is wrong now."
-                        .to_owned(),
-                );
-                finding.fix =
-                    Some("Check the clocks of this machine and of the machine that made the backup.".to_owned());
-            }
-        }
-
-        // A date without a time covers a whole day. The age is counted from its end, to avoid a false alarm.
-        let latest = record.stated_time().map_or(taken, |time| time.end);
-        let age = self.options.restore_time.duration_since(latest);
-        let title = part.kind.title();
-        if let Some(limit) =
-            limit.filter(|limit| limit.is_exceeded(latest, self.options.restore_time, &self.options.grouping.zone))
-        {
-            let mut message = format!("{title}: {} is {} old", name(record), human_duration(age.as_secs()));
-            match limit.origin {
-                AgeOrigin::Schedule => message += &format!(", but its schedule allows {limit}"),
-                AgeOrigin::Table => message += &format!(", but its table allows {limit}"),
-                AgeOrigin::CommandLine => {}
-            }
-            if record.made.is_some()
-                && veritar_history::date_in(record.file_name()).is_some_and(|named| named.start > latest)
-            {
-                message += DATED_BY_CONTENT;
-            }
-            self.add(&code::AUDIT_TOO_OLD, message);
-        } else if !table.is_some_and(SeriesTable::states_schedule)
-            && let Some(missed) = schedule.and_then(|schedule| schedule.describe_missed(self.options.restore_time))
-        {
-            self.add(&code::AUDIT_MISSED, format!("{title}: {missed}"));
-        }
-    }
-
     /// Compares the version of a backup with the target version. UCP and DTR restore only backups of the same major and
     /// minor version, and Swarm needs the same engine version.
     fn check_version(&mut self, part: &Part) {
@@ -578,7 +500,7 @@ fn has_errors(record: &ArchiveRecord) -> bool {
     record.findings.iter().any(|finding| finding.severity == Severity::Error)
 }
 
-fn name(record: &ArchiveRecord) -> String {
+pub(super) fn name(record: &ArchiveRecord) -> String {
     escaped_short(record.file_name().as_bytes())
 }
 

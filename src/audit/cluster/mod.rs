@@ -1,11 +1,14 @@
 //! Audits the backups of Docker clusters.
 //!
 //! ```text
-//! records ──► clusters, registries ──► selection ──► checks, history, images, misfits, older ──► set
+//! records ──► clusters, registries ──► copies, selection
+//!         ──► checks, expectations, history, images, misfits, older ──► set
 //! ```
 
 mod checks;
 mod clusters;
+mod copies;
+mod expectations;
 mod history;
 mod images;
 mod misfits;

@@ -127,6 +127,13 @@ impl<'a> Candidates<'a> {
         kinds.iter().filter_map(newest).collect()
     }
 
+    /// Returns the archives of a part: those that passed, then the others, and both newest first.
+    pub(super) fn best_first(&self, kind: PartKind) -> impl Iterator<Item = &'a ArchiveRecord> {
+        let mut archives: Vec<&Candidate> = self.archives.iter().filter(|archive| archive.kind == kind).collect();
+        archives.sort_by_key(|archive| Reverse((archive.status == PartStatus::Present, archive.recency())));
+        archives.into_iter().filter_map(|archive| self.records.get(archive.index))
+    }
+
     /// Returns the newest earlier set in which every part passed and no images are missing.
     pub(crate) fn earlier_set(&self, kinds: &[PartKind]) -> Option<Vec<Part>> {
         let mut times: Vec<Timestamp> = self.archives.iter().map(|archive| archive.taken).collect();

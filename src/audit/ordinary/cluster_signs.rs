@@ -88,7 +88,10 @@ fn only_part(members: &[&Member<'_>]) -> Option<PartKind> {
         .rposition(|member| part(member.file).is_some_and(|part| named_part(member.file) == Some(part)))?;
     let mut parts = members.iter().take(last_as_named + 1).filter_map(|member| part(member.file));
     let named = parts.next_back()?;
-    parts.all(|part| part == named).then_some(named)
+    // The word `dtr` fits both parts of a registry, so its job may alternate from the first run on.
+    let next = members.get(last_as_named + 1).and_then(|member| part(member.file));
+    let is_first_run_of_both = last_as_named == 0 && named == PartKind::Dtr && next == Some(PartKind::Images);
+    (!is_first_run_of_both && parts.all(|part| part == named)).then_some(named)
 }
 
 fn part(file: File<'_>) -> Option<PartKind> {

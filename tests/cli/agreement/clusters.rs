@@ -94,10 +94,10 @@ fn a_part_with_a_schedule_has_its_age_checked() {
 fn a_series_may_hold_several_parts_if_its_job_has_always_mixed_them() {
     let shell = cluster();
     shell.ok("mv b/dtr-* metadata; rm b/images-*");
-    for day in [19, 20] {
+    for day in [20, 19] {
         shell.ok(&format!("cp metadata b/dtr-2026-11-{day}T111500Z.tgz; cp images b/dtr-2026-11-{day}T112000Z.tgz"));
+        assert_eq!(shell.ok(&format!("{AUDIT} -q")), "", "the first run was on day {day}");
     }
-    assert_eq!(shell.ok(&format!("{AUDIT} -q")), "");
 }
 
 #[test]
@@ -143,4 +143,58 @@ fn a_quiet_audit_of_several_clusters_names_the_cause_of_its_report() {
     let report = shell.ok(&format!("tar -czf b/stage/swarm-2026-11-21.tgz numbers; {audit}"));
     assert!(report.starts_with("READY 2 clusters"), "{report}");
     assert!(report.contains("[audit/newer-failed] b/stage/swarm-2026-11-21.tgz"), "{report}");
+}
+
+const PLAIN: &str = "dtr-2026-11-20T111500Z.tar";
+
+/// Replaces the metadata with plain tars in `b/good` and `b/{damaged}`. One letter of a row differs in the second.
+fn cluster_with_plain_copies(damaged: &str) -> Shell {
+    let shell = cluster();
+    shell.ok(&format!("mkdir b/good b/{damaged}; gzip -dc b/dtr-* > b/good/{PLAIN}; rm b/dtr-*"));
+    shell.ok(&format!("cp b/good/{PLAIN} b/{damaged}"));
+    assert_eq!(shell.ok(&format!("{AUDIT} -q")), "", "the copies are still equal");
+
+    let copy = format!("b/{damaged}/{PLAIN}");
+    shell.ok(&format!("sed -i '0,/row 0 of private/s//raw 0 of private/' {copy}; veritar verify {copy}"));
+    assert_eq!(shell.fails(&format!("cmp -l b/good/{PLAIN} {copy}"), 1, &[]).lines().count(), 1);
+    shell
+}
+
+#[test]
+fn of_two_different_copies_the_one_that_matches_its_checksum_is_restored() {
+    // These names sort before and after `good`.
+    for damaged in ["archive", "usb"] {
+        let shell = cluster_with_plain_copies(damaged);
+        shell.ok(&format!("cd b/good; sha256sum {PLAIN} > SHA256SUMS"));
+        for results in ["", "--results results", "--results results"] {
+            let report = shell.ok(&format!("veritar audit b --max-age 36500d -v {results}"));
+            assert!(report.contains(&format!("warning[audit/older-damaged] b/{damaged}/{PLAIN}")), "{report}");
+            assert!(report.contains(&format!("< b/good/{PLAIN}")), "{report}");
+            assert!(!report.contains(&format!("< b/{damaged}/")), "{report}");
+        }
+    }
+}
+
+#[test]
+fn two_different_copies_without_a_checksum_are_undecided() {
+    let shell = cluster_with_plain_copies("usb");
+    shell.fails(&format!("{AUDIT} -q >&2"), 3, &["audit/copies-differ", "b/good/dtr-", "b/usb/dtr-"]);
+
+    // The set does not depend on them once there is a newer backup.
+    shell.ok(&format!("cp b/good/{PLAIN} b/good/dtr-2026-11-20T111800Z.tar"));
+    assert_eq!(shell.ok(&format!("{AUDIT} -q")), "");
+}
+
+#[test]
+fn a_stated_series_is_checked_although_another_one_has_the_newest_backup() {
+    let shell = cluster();
+    shell.ok("mkdir b/second; cp images b/second/images-2026-11-16T112000Z.tgz");
+    shell.ok(r#"printf '%s\n' '[series.second]' 'files = "second/images-*"' 'max-age = "26h"' > tables.toml"#);
+    let audit = "veritar audit b --no-steps -q --at 2026-11-20T13:00:00Z --severity audit/missed-backups=info";
+    assert_eq!(shell.ok(audit), "");
+
+    let audit = format!("{audit} --config tables.toml");
+    shell.fails(&format!("{audit} >&2"), 1, &["audit/too-old", "images-2026-11-16T", "(series second)"]);
+    assert_eq!(shell.ok(&format!("mv b/second/* b/second/images-2026-11-20T100000Z.tgz; {audit}")), "");
+    shell.fails(&format!("truncate -s -100 b/second/*; {audit} >&2"), 1, &["audit/part-failed", "(series second)"]);
 }
