@@ -7,7 +7,7 @@ use std::sync::OnceLock;
 use std::time::{Duration, Instant};
 
 use crate::executable;
-use crate::launch::tool;
+use crate::launch::{clean_up_at_exit, tool};
 
 /// An engine that tests share if they neither stop it nor count its objects; `None` if dockerd cannot run on this
 /// machine.
@@ -16,11 +16,7 @@ pub fn shared() -> Option<&'static Engine> {
     let start = || {
         let root = tempfile::tempdir().unwrap().keep();
         let engine = Engine::start(&root);
-        // Nothing is dropped when the tests end, but this shell sees the end of its input then.
-        let script = "cat; ./stop; umount $(grep -o \" $PWD[^ ]*\" /proc/mounts); rm -rf \"$PWD\"";
-        let mut shell = tool("sh");
-        shell.args(["-c", script]).current_dir(&root).stdin(Stdio::piped()).stdout(Stdio::null()).stderr(Stdio::null());
-        std::mem::forget(shell.spawn().unwrap());
+        clean_up_at_exit(&root, r#""$0/stop"; umount $(grep -o " $0[^ ]*" /proc/mounts); rm -rf "$0""#);
         engine
     };
     SHARED.get_or_init(start).as_ref()

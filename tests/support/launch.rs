@@ -63,6 +63,16 @@ pub(super) fn unrestricted(program: &str) -> Command {
     Command::new(program)
 }
 
+/// Runs a shell script when the test program has ended, with `directory` as its `$0`.
+///
+/// Statics are never dropped, but the shell sees the end of its input. It has the `PATH` of the machine, because the
+/// directories of the restricted one are removed at the same moment.
+pub(super) fn clean_up_at_exit(directory: &Path, script: &str) {
+    let mut shell = unrestricted("sh");
+    shell.args(["-c", &format!("trap '' INT; cat; {script}")]).arg(directory).current_dir("/");
+    std::mem::forget(shell.stdin(Stdio::piped()).stdout(Stdio::null()).stderr(Stdio::null()).spawn().unwrap());
+}
+
 /// Sends a signal such as `TERM` to a process, or to a process group if `id` is negative. Returns whether it was sent.
 pub fn send_signal(signal: &str, id: impl Display) -> bool {
     // The program `kill` is not essential, but every shell has the command.

@@ -7,10 +7,9 @@ use std::cell::RefCell;
 use std::collections::BTreeSet;
 use std::os::unix::fs::{PermissionsExt as _, symlink};
 use std::path::{Path, PathBuf};
-use std::process::Stdio;
 use std::sync::{LazyLock, Mutex, PoisonError};
 
-use crate::launch::{shared_directory, unrestricted, veritar_path, wrapper};
+use crate::launch::{clean_up_at_exit, shared_directory, unrestricted, veritar_path, wrapper};
 use crate::{Need, executable, root, shared_files, skip};
 
 /// The programs that need no declaration. They are in packages that Debian marks as essential.
@@ -286,10 +285,6 @@ fn create_public_directory(path: &Path) {
 static LINKS: LazyLock<PathBuf> = LazyLock::new(|| {
     let directory = tempfile::Builder::new().prefix("veritar-programs-").tempdir().unwrap().keep();
     create_public_directory(&directory);
-
-    // Nothing is dropped when the tests end, but this shell sees the end of its input then.
-    let mut shell = unrestricted("sh");
-    shell.args(["-c", "trap '' INT; cat; rm -rf \"$0\""]).arg(&directory).current_dir("/");
-    std::mem::forget(shell.stdin(Stdio::piped()).stdout(Stdio::null()).stderr(Stdio::null()).spawn().unwrap());
+    clean_up_at_exit(&directory, r#"rm -rf "$0""#);
     directory
 });
