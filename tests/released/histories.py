@@ -3,45 +3,22 @@
 `write` runs once, with the released version. `answers` returns what a program says about a copy of that data. The
 answers are exit codes, verdicts, finding codes and file names, so they depend neither on wording nor on the date.
 
-A series belongs to a host, a machine identifier and absolute paths. Backups therefore run in a user namespace, in which
-every machine is `backup-host` and has the data in /srv. Recording also needs faketime, age and gpg.
+The backups run on the machine of `backup_site.py`, and `cluster_history.py` adds those of a cluster. Recording needs
+faketime, age and gpg.
 """
 
 import collections
 import concurrent.futures
-import datetime
 import json
 import os
 import pathlib
 import shutil
-import subprocess
 import tempfile
 
 import check
-
-HOST = "backup-host"
-SITE = pathlib.Path("/srv")
-# The nights lie in the past, so that no clock finds the receipts to be from the future.
-FIRST_NIGHT = datetime.datetime(2024, 3, 1, 2, tzinfo=datetime.timezone.utc)
-NIGHTS = 5
-MORNING = "2024-03-05T08:00:00Z"
-# From this night on, the directory `uploads` and the table `orders` are gone.
-NIGHT_OF_LOSS = 4
-
-# tar needs the real clock, because it compares its snapshot with the change times of the files.
-FAKETIME = {"NO_FAKE_STAT": "1", "FAKETIME_SKIP_CMDS": "tar"}
-ENVIRONMENT = {**check.ENVIRONMENT, **FAKETIME, "HOME": "/nonexistent", "TZ": "UTC"}
-
-UNSHARE = ["unshare", "--map-root-user", "--mount", "--uts"]
-ENTER_SITE = f"""
-    hostname {HOST}
-    mount --bind "$0" {SITE}
-    cd {SITE}
-    mount --bind machine/id /etc/machine-id
-    mount --bind machine/id /proc/sys/kernel/random/boot_id
-    mount --bind machine/stat /proc/stat
-    exec "$@"
-"""
+import cluster_history
+from backup_site import MORNING, NIGHT_OF_LOSS, NIGHTS, Site, require, set_time, time_of
+from report_facts import audited, losses, night_of
 
 PLAIN = ["--unencrypted"]
 # Deriving a key from a passphrase is slow, so most encrypted jobs use a public key.
@@ -55,6 +32,10 @@ DUMP = ["command", "--name", "shop", "--", "cat", "shop.sql"]
 CHAIN = ["command", "--name", "data", "--", "tar", "-g", "snapshot", "-c", "data"]
 # The last night replaces all files with new ones, so that its archive looks like an increment.
 REDEPLOYED = ["command", "--name", "app", "--", "tar", "-c", "app"]
+# Only `--level` says which of these archives are increments.
+STATED_LEVELS = ["command", "--name", "data", "--", "cat", "changes.tar"]
+# From the night of the loss on, a background process writes the dump. The receipt has a finding about that run.
+BACKGROUND = ["command", "--name", "shop", "--", "sh", "dump.sh"]
 # veritar does not encrypt this archive itself, and only needs the key to verify it.
 AGE = ["command", "--name", "data", "--suffix", "tar.age", "--", "cat", "data.tar.age"]
 
@@ -79,9 +60,23 @@ JOBS = {
     "new-passphrase-accepted": Job(DUMP, PASSPHRASE, loses=False, later=NEW_PASSPHRASE),
     "narrower": Job(FILES, PLAIN, loses=False, later=NARROWER),
     "narrower-accepted": Job(FILES, PLAIN, loses=False, later=NARROWER),
+    "levels": Job(STATED_LEVELS, PLAIN, loses=False),
+    "redeployed-stated": Job(REDEPLOYED, [*PLAIN, "--level", "full"], loses=False),
+    "dump-background": Job(BACKGROUND, PLAIN, loses=False),
+    "files-wide": Job(FILES, PLAIN, loses=False),
 }
 # A chain begins anew in these nights.
 FULL_NIGHTS = [1, 3]
+# `files-wide` gains these directories in the last night. With so many items, a receipt packs its baseline.
+CUSTOMERS = [f"customers/c{number}" for number in range(2600)]
+
+# These small directories are recorded at first, and fall into the gaps of the census when the others are added.
+CROWDED_OUT = ["projects/old/drafts", "projects/old/plans", "reports/2023-01", "reports/2023-02"]
+# These exceed the limits for directories, whose gaps have no names, and for months, whose gaps have hashes.
+CROWD = [f"projects/p{project}/d{number}" for project in range(25) for number in range(45)]
+CROWD += [f"invoices/c{client}/2023-{month:02}" for client in range(345) for month in range(1, 13)]
+# If the parents of the small directories kept their totals, the files would seem to have moved there.
+CROWD += [f"{parent}{number}" for parent in ("projects/old/new", "reports/2023-0") for number in (3, 4, 5)]
 
 # The first table adds expectations to archives with receipts, and the second one groups archives without them.
 SERIES_TABLES = """
@@ -102,93 +97,26 @@ severity = { "loss/directory" = "error" }
 """
 
 
-def time_of(night):
-    return FIRST_NIGHT + datetime.timedelta(days=night - 1)
+def back_up(site, name, options, **where):
+    kind, *product = JOBS[name].product
+    return site.veritar("backup", kind, "--to", name, *options, *product, **where)[0]
 
 
-def set_time(path, night):
-    seconds = time_of(night).timestamp()
-    os.utime(path, (seconds, seconds))
-
-
-class Site:
-    """A directory with the data and its backups, and the program that works on it."""
-
-    def __init__(self, directory, program):
-        self.directory, self.program = pathlib.Path(directory), program
-
-    def run(self, *command, inside=False, night=None):
-        """Runs a command in the directory. `inside` runs it in the namespace, and `night` also sets its clock."""
-        if night:
-            command = ["faketime", "-f", f"@{time_of(night):%F %T}", *command]
-        if inside or night:
-            command = [*UNSHARE, "sh", "-ec", ENTER_SITE, self.directory, *command]
-        return check.run(*command, cwd=self.directory, env=ENVIRONMENT)
-
-    def veritar(self, *arguments, **options):
-        return self.run(self.program, *arguments, **options)
-
-    def json(self, *arguments, **options):
-        code, output = self.veritar(*arguments, "--format", "json", **options)
-        return code, json.loads(output or "{}")
-
-    def add_machine(self):
-        """Writes the files that identify the machine and its boot in the namespace."""
-        self.put("machine/id", "0123456789abcdef" * 2 + "\n", 1)
-        self.put("machine/stat", f"btime {time_of(0).timestamp():.0f}\n", 1)
-
-    def can_enter(self):
-        """Returns whether this machine allows the namespace. The program must not be below /srv, which is hidden."""
-        return bool(shutil.which("unshare")) and self.run("test", "-x", self.program, inside=True)[0] == 0
-
-    def archives(self, job):
-        receipts = sorted((self.directory / job).glob("*.manifest.json"))
-        return [receipt.name.removesuffix(".manifest.json") for receipt in receipts]
-
-    def receipt(self, job, archive):
-        return json.loads((self.directory / job / f"{archive}.manifest.json").read_text())
-
-    def put(self, name, text, night):
-        """Writes a file, unless it has that text already. An incremental backup would take it for a changed one."""
-        path = self.directory / name
-        if not path.exists() or path.read_text() != text:
-            path.parent.mkdir(parents=True, exist_ok=True)
-            path.write_text(text)
-            set_time(path, night)
-
-    def fill(self, night, has_loss):
-        """Gives the files and the dump the content that they have in this night."""
-        sizes = {"documents": 12, "uploads": 0 if has_loss else 4}
-        if has_loss:
-            shutil.rmtree(self.directory / "data/uploads", ignore_errors=True)
-        for name, count in sizes.items():
-            for number in range(count):
-                self.put(f"data/{name}/{number}.txt", f"This is line {number} of the {name}.\n" * 500, 1)
-        self.put("data/documents/news.txt", f"This is night {night}.\n", night)
-        for directory in [self.directory / "data", *(self.directory / "data").iterdir()]:
-            set_time(directory, night)
-
-        lines = ["PRAGMA foreign_keys=OFF;", "BEGIN TRANSACTION;"]
-        for table, rows in {"customers": 600 + night, **({} if has_loss else {"orders": 200})}.items():
-            lines += [f"CREATE TABLE {table}(note);", *[f"INSERT INTO {table} VALUES('one of the {table}');"] * rows]
-        self.put("shop.sql", "\n".join([*lines, "COMMIT;\n"]), night)
-
-    def deploy(self, night):
-        """Gives `app` the files that it has in this night."""
-        shutil.rmtree(self.directory / "app", ignore_errors=True)
-        name, count, written = ("page", 30, -30) if night < NIGHTS else ("bundle", 2, NIGHTS)
-        for number in range(count):
-            self.put(f"app/{name}{number}.txt", f"This is the {name}.\n" * (6000 // count), written)
-        set_time(self.directory / "app", written)
-
-    def back_up(self, name, options, **where):
-        kind, *product = JOBS[name].product
-        return self.veritar("backup", kind, "--to", name, *options, *product, **where)[0]
-
-
-def require(code, what):
-    if code != 0:
-        raise SystemExit(f"{what} failed with exit code {code}")
+def prepare(site, name, night):
+    """Writes what the command of a job reads in this night, apart from `data`. Returns further options for the job."""
+    product = JOBS[name].product
+    if product is REDEPLOYED:
+        site.deploy(night)
+    if product is BACKGROUND:
+        # Even on a busy machine, veritar must see the script end before the dump arrives.
+        site.put("dump.sh", "cat shop.sql\n" if night < NIGHT_OF_LOSS else "(sleep 3; cat shop.sql) &\n", night)
+    if name == "files-wide" and night >= NIGHTS:
+        site.add_directories(CUSTOMERS, NIGHTS)
+    if product is STATED_LEVELS:
+        level, path = ("full", "data") if night in FULL_NIGHTS else ("incremental", "data/documents/news.txt")
+        require(site.run("tar", "-cf", "changes.tar", path)[0], "tar")
+        return ["--level", level]
+    return []
 
 
 def write(program, directory):
@@ -200,6 +128,8 @@ def write(program, directory):
     for name in JOBS:
         write_job(site, name)
     write_results(site)
+    write_results_with_gaps(site)
+    cluster_history.write(site)
 
     held = f"{site.archives('files-held')[1]}=before the upgrade"
     require(site.veritar("series", "files-held", "--hold", held, night=NIGHTS + 1)[0], "the hold")
@@ -208,11 +138,13 @@ def write(program, directory):
         require(site.veritar("series", job, "--accept", series, night=NIGHTS + 1)[0], "the acceptance")
     for job, decision, night in ("files-expired", "--expire", NIGHT_OF_LOSS - 1), ("redeployed-full", "--full", NIGHTS):
         require(site.veritar("series", job, decision, site.archives(job)[night - 1], night=NIGHTS + 1)[0], decision)
+    redeployed = site.archives("redeployed-stated")[-1]
+    require(site.veritar("series", "redeployed-stated", "--full", redeployed, night=NIGHTS + 1)[0], "--full")
     site.put("series.toml", SERIES_TABLES, 1)
 
     for name in "data", "app":
         shutil.rmtree(directory / name)
-    for name in "shop.sql", "snapshot":
+    for name in "shop.sql", "snapshot", "changes.tar", "dump.sh":
         (directory / name).unlink(missing_ok=True)
 
 
@@ -238,16 +170,16 @@ def write_job(site, name):
         site.fill(night, job.loses and night >= NIGHT_OF_LOSS)
         if night in FULL_NIGHTS:
             (site.directory / "snapshot").unlink(missing_ok=True)
-        if job.product is REDEPLOYED:
-            site.deploy(night)
         if job.product is AGE:
             require(site.run("sh", "-c", "tar -cz data | age -e -i identity > data.tar.age")[0], "age")
         options = job.later if job.later and night >= NIGHT_OF_LOSS else job.options
+        options = [*options, *prepare(site, name, night)]
         if job.accepts and night == NIGHTS:
             options = [*options, "--accept-loss", job.accepts]
-        require(site.back_up(name, options, night=night), f"night {night} of {name}")
+        require(back_up(site, name, options, night=night), f"night {night} of {name}")
         for path in (site.directory / name).glob(f"{site.archives(name)[-1]}*"):
             set_time(path, night)
+    shutil.rmtree(site.directory / "data/customers", ignore_errors=True)
 
 
 def write_results(site):
@@ -262,6 +194,27 @@ def write_results(site):
         require(site.veritar("audit", "rotated", "--results", "results", night=night)[0], f"the audit of night {night}")
 
 
+def write_results_with_gaps(site):
+    """Audits a tree that outgrows the census in the night of the loss. Only the newest archive is kept."""
+    (site.directory / "crowded").mkdir()
+    archive = lambda night: f"crowded/data-{time_of(night):%F}.tar.xz"
+    for night in range(1, NIGHTS + 1):
+        site.fill(night, night >= NIGHT_OF_LOSS)
+        for prefix, directory in zip("abcd", CROWDED_OUT, strict=True):
+            # Equal names would make one directory look like a new place of another.
+            for number in range(3):
+                site.put(f"data/{directory}/{prefix}{number}.txt", "small\n", 1)
+        # A month only counts as lost if an older one remains.
+        site.put("data/reports/2022-12/summary.txt", "This month is large enough to be recorded.\n", 1)
+        if night == NIGHT_OF_LOSS:
+            site.add_directories(CROWD, night)
+        require(site.run("tar", "--sort=name", f"--mtime={time_of(night)}", "-cJf", archive(night), "data")[0], "tar")
+        set_time(site.directory / archive(night), night)
+        (site.directory / archive(night - 1)).unlink(missing_ok=True)
+        code, _ = site.veritar("audit", "crowded", "--results", "crowded-results", night=night)
+        require(code, f"the audit of the crowded tree in night {night}")
+
+
 def answers(program, stored):
     """Returns the answers of a program by question. Each question gets its own copy of the directory `stored`.
 
@@ -272,33 +225,21 @@ def answers(program, stored):
     questions |= {f"{ask.__name__} rotated": (ask, "rotated") for ask in (remember, reuse, search)}
     if pathlib.Path(stored, "series.toml").exists():
         questions |= {f"stated {job}": (stated, job) for job in ("files", "rotated")}
+    if pathlib.Path(stored, "crowded").exists():
+        questions["remember crowded"] = (remember_gaps, "crowded")
+    if pathlib.Path(stored, "cluster").exists():
+        questions |= {f"{ask.__name__} cluster": (ask, "cluster") for ask in cluster_history.QUESTIONS}
+    in_namespace = (backup, remember, remember_gaps, search, stated, *cluster_history.QUESTIONS)
 
     def answer(ask, job):
         with tempfile.TemporaryDirectory() as directory:
             others = lambda parent, names: set(names) & (JOBS.keys() - {job}) if parent == str(stored) else ()
             shutil.copytree(stored, directory, ignore=others, dirs_exist_ok=True)
             site = Site(directory, program)
-            return None if ask in (backup, remember, search, stated) and not site.can_enter() else ask(site, job)
+            return None if ask in in_namespace and not site.can_enter() else ask(site, job)
 
     with concurrent.futures.ThreadPoolExecutor(os.cpu_count()) as pool:
         return dict(zip(questions, pool.map(lambda question: answer(*question), questions.values())))
-
-
-def night_of(path):
-    """Returns the night of an archive, or "new" for one that a question has added."""
-    for night in range(1, NIGHTS + 1):
-        if f"{time_of(night):%F}" in path or f"{time_of(night).timestamp():.0f}" in path:
-            return night
-    return "new"
-
-
-def losses(listed):
-    # The names are left out, because a later version may hide more of them.
-    return [[loss["kind"], loss.get("count"), night_of(loss["last"]["archive"]), loss["protected"]] for loss in listed]
-
-
-def problems(findings):
-    return sorted({f"{finding['severity']} {finding['code']}" for finding in findings if finding["severity"] != "info"})
 
 
 def status(site, job):
@@ -327,20 +268,6 @@ def prune(site, job):
     return answer
 
 
-def audited(code, report):
-    archives, series = report.get("archives", []), report.get("series", [])
-    agrees = lambda archive: [compared.get("agrees") for compared in archive.get("compared", [])]
-    return {
-        "exit code": code,
-        "archives": [[night_of(archive["source"]), archive["verdict"], *agrees(archive)] for archive in archives],
-        "series": [[one["name"], one["verdict"]] for one in series],
-        "problems": [problems(one["findings"]) for one in series],
-        "to restore": [[night_of(path) for path in one.get("to_restore", [])] for one in series],
-        "losses": [losses(one.get("lost_items", [])) for one in series],
-        "history": [[night_of(backup["archive"]) for backup in one["history"]] for one in series],
-    }
-
-
 def audit(site, job):
     options = [*(JOBS[job].later or []), *JOBS[job].options]
     pairs = zip(options, options[1:])
@@ -351,10 +278,17 @@ def audit(site, job):
 def backup(site, job):
     """Makes the next backup with unchanged options. A chain begins anew, because the snapshot of tar is not stored."""
     site.fill(NIGHTS + 1, JOBS[job].loses)
-    if JOBS[job].product is REDEPLOYED:
-        site.deploy(NIGHTS + 1)
+    options = [*(JOBS[job].later or JOBS[job].options), *prepare(site, job, NIGHTS + 1)]
+    if job == "files-wide":
+        # Only the packed baseline knows that this directory is expected.
+        shutil.rmtree(site.directory / "data/uploads")
+    if job == "redeployed-stated":
+        # All files are replaced again, which the stored confirmation must cover.
+        shutil.rmtree(site.directory / "app")
+        site.put("app/chunk.txt", "This is the chunk.\n" * 6000, NIGHTS + 1)
+
     before = site.archives(job)
-    code = site.back_up(job, [*(JOBS[job].later or JOBS[job].options), "--keep-last", "1"], inside=True)
+    code = back_up(site, job, [*options, "--keep-last", "1"], inside=True)
     answer = {"exit code": code, "kept": [night_of(archive) for archive in site.archives(job)]}
     for archive in set(site.archives(job)) - set(before):
         receipt = site.receipt(job, archive)
@@ -362,6 +296,7 @@ def backup(site, job):
         answer |= {
             "series": [receipt["family"], receipt["sequence"]],
             "warnings": [len(receipt["warnings"]), len(receipt["new_warnings"])],
+            "run findings": sorted(finding["code"] for finding in receipt.get("run_findings", [])),
             "compared backups": baseline.get("backups"),
             "losses": losses(baseline.get("losses", [])),
         }
@@ -371,6 +306,11 @@ def backup(site, job):
 def remember(site, job):
     """Audits with the stored results, which are the only evidence of the deleted archives."""
     return audited(*site.json("audit", job, "--results", "results", "--at", MORNING, inside=True))
+
+
+def remember_gaps(site, job):
+    """Audits with stored censuses that have gaps. The directories in those gaps must not count as lost."""
+    return audited(*site.json("audit", job, "--results", f"{job}-results", "--at", MORNING, inside=True))
 
 
 def stated(site, job):

@@ -22,6 +22,7 @@ import sys
 import tempfile
 
 sys.dont_write_bytecode = True
+import backup_site
 import check
 import histories
 from check import HERE, ROOT, TODAY, run
@@ -61,11 +62,11 @@ def read_stored(program, commit, function):
 
 
 def write_stored(program, directory):
-    """Runs `write` of `stored.sh` on the site of `histories.py`, so that the data names nothing of this machine."""
-    site = histories.Site(directory, program)
+    """Runs `write` of `stored.sh` on the backup site, so that the data names nothing of this machine."""
+    site = backup_site.Site(directory, program)
     site.add_machine()
     script = ["env", f"program={program}", f"corpus={CORPUS}", "bash", "-ec", '. "$0"; write', HERE / "stored.sh"]
-    histories.require(site.run(*script, inside=True)[0], "writing the stored data")
+    backup_site.require(site.run(*script, inside=True)[0], "writing the stored data")
     shutil.rmtree(directory / "machine")
 
 
