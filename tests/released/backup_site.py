@@ -120,6 +120,8 @@ class Site:
         """Adds a small file in each of these directories of `data`."""
         for name in names:
             self.put(f"data/{name}/note.txt", "This is one of many notes.\n", night)
+        for directory, _, _ in os.walk(self.directory / "data"):
+            set_time(directory, night)
 
 
 def require(code, what):
