@@ -29,19 +29,10 @@ pub(crate) fn warns_of_loss(finding: &Finding) -> bool {
     finding.severity == Severity::Warning && (is_from_comparison || suggests_data_loss(finding.code))
 }
 
-/// A series only has `audit/shrunk` once the smaller size has become usual.
-pub(crate) fn is_alarming_in_series(finding: &Finding, lowered: &[&Code]) -> bool {
-    is_alarming_in_audit(finding, lowered) && *finding.code != code::AUDIT_SHRUNK
-}
-
-/// Some parts of a cluster never state their times.
-pub(crate) fn is_alarming_in_cluster(finding: &Finding, lowered: &[&Code]) -> bool {
-    is_alarming_in_audit(finding, lowered) && *finding.code != code::AUDIT_TIME_UNKNOWN
-}
-
 /// Users rely on the mail about a loss or a failed run, even if they have lowered its severity.
-fn is_alarming_in_audit(finding: &Finding, lowered: &[&Code]) -> bool {
-    let is_failed_run = [&code::AUDIT_RUN_INCOMPLETE, &code::AUDIT_REHEARSAL_FAILED].contains(&finding.code);
+pub(crate) fn is_alarming_in_audit(finding: &Finding, lowered: &[&Code]) -> bool {
+    let failed_runs = [&code::AUDIT_RUN_INCOMPLETE, &code::AUDIT_REHEARSAL_FAILED, &code::AUDIT_NEWER_DAMAGED];
+    let is_failed_run = failed_runs.contains(&finding.code);
     is_alarming(finding, if is_failed_run || warns_of_loss(finding) { &[] } else { lowered })
 }
 

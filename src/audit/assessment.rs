@@ -6,9 +6,7 @@
 use veritar_history::cluster::{AuditedArchive as _, PartKind};
 use veritar_history::document::{ArchiveRecord, Unverified};
 
-use crate::cluster::BackupSet;
-use crate::cluster::Cluster;
-use crate::cluster::check_cluster;
+use crate::cluster::{BackupSet, Cluster, check_clusters, clusters};
 use crate::details::Details;
 use crate::observations::Observations;
 use crate::options::AuditOptions;
@@ -59,7 +57,7 @@ impl Audit {
 
     /// Whether there is a warning that someone should see even if the audit is ready.
     pub fn needs_attention(&self) -> bool {
-        self.series.needs_attention() || self.sets.iter().any(|set| set.has_alarm(&self.options))
+        self.series.needs_attention() || self.sets.iter().any(BackupSet::has_alarm)
     }
 
     /// Adds files and directories that could not be read. They might contain any archive, so the verdict can no longer
@@ -87,7 +85,8 @@ pub(crate) fn audit_with(
     let censuses = &|index| details.census(index);
     let all_series = AllSeries::new(records, observed, options, censuses);
     all_series.log();
-    let (mut clusters, mut unassigned) = crate::cluster::clusters(records, options, &all_series.outside_clusters());
+    let (outside, neighbours) = (all_series.outside_clusters(), all_series.neighbours_with_cluster());
+    let (mut clusters, mut unassigned) = clusters(records, options, &outside, &neighbours);
     let series = all_series.audit(!clusters.is_empty(), details);
 
     if !options.clusters.is_empty() {
@@ -102,9 +101,7 @@ pub(crate) fn audit_with(
     let ignored = left_out.iter().filter_map(|cluster| cluster.id.clone()).collect();
     let ended = left_out.into_iter().filter(|cluster| !is_ignored(cluster)).filter_map(|cluster| cluster.id).collect();
 
-    let misfits = all_series.misfits();
-    let sets: Vec<BackupSet> =
-        clusters.iter().map(|cluster| check_cluster(records, cluster, &misfits, options, censuses)).collect();
+    let sets = check_clusters(&clusters, &all_series, records, options, details);
     let verdicts = sets.iter().map(|set| set.verdict).chain(series.counted().iter().map(|series| series.verdict));
     let mut verdict = verdicts.max().unwrap_or(Readiness::Undecided);
     // No other series can stand in for a cluster that the user has asked for.

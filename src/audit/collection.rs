@@ -21,7 +21,7 @@ use crate::observations::{Observations, SkippedFile};
 use crate::options::AuditOptions;
 use crate::ordinary::{AllSeries, ChainSearch, NewestChain, Series, dispensable_records, may_be_backup};
 use crate::packed::{PackedRecord, PackedRecords, summarize};
-use crate::policy::{prepared, raise_severities};
+use crate::policy::{prepared, raise_severities, with_vendor_check};
 use crate::receipts::{add_receipts, ended_and_deleted, ended_and_rejected, without_rejected, without_unrestorable};
 use crate::record::{add_times, is_other_file};
 use crate::rehearsals::Rehearsals;
@@ -127,6 +127,7 @@ impl<'a> BackupCollection<'a> {
                 self.observed.with_intact_layers.insert(path.name());
             }
             _ => {
+                let record = with_vendor_check(record, self.options.vendor_check.as_deref());
                 self.verified.insert(position, self.packed.pack(prepared(record)));
             }
         }

@@ -11,16 +11,15 @@
 //!
 //! A *record* is the JSON report on a verified archive.
 //!
-//! [`audit()`] reads only records, so the archives can be verified in advance or on other machines. It sorts the
-//! records by cluster, selects the newest archive of each part, and returns an [`Audit`] with one [`BackupSet`] and one
-//! [`Readiness`] for each cluster. All other archives form [`Series`], such as the nightly dumps of one database, and
-//! each series gets a [`Readiness`] too.
+//! [`audit()`] reads only records, so the archives can be verified in advance or on other machines. It sorts them into
+//! [`Series`], such as the nightly dumps of one database, and checks each. The series of a cluster's parts make up its
+//! [`BackupSet`]. The [`Audit`] has a [`Readiness`] for each cluster, and for each other series.
 //!
 //! | module | main items | job |
 //! |---|---|---|
 //! | `collection` | [`BackupCollection`] | Gathers the records, receipts and history of the backups in directories. |
-//! | `cluster` | [`BackupSet`] | Checks that the backups of a cluster fit together. |
-//! | `ordinary` | [`SeriesAudit`], [`Series`] | Checks the series that belong to no cluster. |
+//! | `cluster` | [`BackupSet`] | Checks that the series of a cluster's parts fit together. |
+//! | `ordinary` | [`SeriesAudit`], [`Series`] | Checks each series, including those of clusters. |
 //! | `results` | [`Results`], [`Catalog`] | Stores verdicts, the history of each path, and the members of archives. |
 //! | [`library`] | [`library::audit`] | Is the released interface. |
 //! | `render` | [`write_audit`], [`audit_document`] | Writes an audit as text and as JSON. |
@@ -79,6 +78,7 @@ mod receipts;
 mod policy;
 mod record;
 mod run_warnings;
+mod rehearsal_check;
 mod rehearsals;
 mod readiness;
 mod render;

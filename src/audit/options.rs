@@ -35,6 +35,8 @@ pub struct AuditOptions {
     pub clusters: Vec<String>,
     /// The clusters to leave out, named in the same way as in `clusters`.
     pub ignored: Vec<String>,
+    /// The vendor's check that the user has asked for, which cannot make a cluster ready.
+    pub vendor_check: Option<String>,
     /// The options for the series that belong to no cluster.
     pub series: SeriesOptions,
     /// The settings with which archives are sorted into series and dated.
@@ -64,6 +66,7 @@ impl AuditOptions {
             lowered: Vec::new(),
             clusters: Vec::new(),
             ignored: Vec::new(),
+            vendor_check: None,
             series: SeriesOptions::default(),
             grouping: Grouping::default(),
             items: ItemChoices::default(),
@@ -90,9 +93,14 @@ impl AuditOptions {
         Cow::Owned(options)
     }
 
+    /// Whether the age does not matter. That is so for a restore, because backups stop when their cluster is lost.
+    pub(crate) fn accepts_any_age(&self) -> bool {
+        self.max_age == Some(SignedDuration::MAX)
+    }
+
     /// Whether the user has said that the backups are those of a cluster.
     pub(crate) fn requires_cluster(&self) -> bool {
-        !self.parts.is_empty() || !self.clusters.is_empty()
+        !self.parts.is_empty() || !self.clusters.is_empty() || self.vendor_check.is_some()
     }
 }
 

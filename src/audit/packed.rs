@@ -17,7 +17,7 @@ use serde::de::DeserializeOwned;
 use veritar_core::code::Severity;
 use veritar_history::cluster::PartKind;
 use veritar_history::document::{ArchiveRecord, Finding, Layer, RegistryBlobs, Rule};
-use veritar_history::{Census, Essentials, Facts, RequiredFiles};
+use veritar_history::{Census, Essentials, Facts, RequiredFiles, Sample};
 use veritar_io::{Spool, SpooledPiece};
 
 use crate::assessment::Audit;
@@ -231,24 +231,24 @@ fn take_essential_findings(record: &mut ArchiveRecord) -> Vec<Finding> {
 /// Reduces a record to the fields that [`audit()`](super::audit) reads. The restore steps need the whole record.
 #[must_use]
 pub fn summarize(mut record: ArchiveRecord) -> ArchiveRecord {
-    // Only the backups of a series are compared by their digests and files. Of those of a cluster, only copies are
-    // compared, and only if they would not show their own damage.
+    // Of the backups of a cluster, only the plain ones are compared with their copies. The others show their own damage.
     let is_of_cluster = record.rules.iter().any(|rules| PartKind::of_product(&rules.product).is_some());
     let has_compared_copies = is_of_cluster && !has_verified_layer(&record);
     if is_of_cluster {
         record.digests = BTreeMap::new();
-        record.content.take_if(|_| !has_compared_copies);
     }
     record.compared.retain(|digest| has_compared_copies && digest.agrees == Some(true));
     record.compared.shrink_to_fit();
     if let Some(facts) = &mut record.facts {
         facts.census = None;
-        if !is_of_cluster {
-            facts.required = RequiredFiles::default();
-        }
-        facts.profile.take_if(|_| is_of_cluster);
+        facts.required = RequiredFiles::default();
         if let Some(profile) = &mut facts.profile {
             profile.essentials = Essentials::default();
+            // These only serve to recognise increments, which a cluster does not have.
+            if is_of_cluster {
+                profile.sample = Sample::default();
+                profile.directories = Vec::new();
+            }
         }
     }
     let facts = Some(Facts { packaging: Some(record.packaging().into_owned()), ..record.facts().into_owned() });

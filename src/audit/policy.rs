@@ -28,6 +28,21 @@ pub(crate) fn prepared(mut record: ArchiveRecord) -> ArchiveRecord {
     record
 }
 
+/// Turns the errors of an archive into warnings if it meets the `vendor_check` that the user has asked for. The archive
+/// is then neither known to be bad nor good enough.
+pub(crate) fn with_vendor_check(mut record: ArchiveRecord, vendor_check: Option<&str>) -> ArchiveRecord {
+    let Some(facts) = record.facts.as_mut() else { return record };
+    if vendor_check.is_none() || facts.met_vendor_check.as_deref() != vendor_check {
+        return record;
+    }
+    facts.has_only_vendor_check = true;
+    record.verdict = Overall::Pass;
+    for finding in &mut record.findings {
+        finding.severity = finding.severity.min(Severity::Warning);
+    }
+    record
+}
+
 /// Adds a finding to a record, and corrects its verdict.
 pub fn add_finding(record: &mut ArchiveRecord, finding: &Finding, policy: Option<Policy>) {
     record.verdict = record.verdict_by(|_| true);

@@ -1584,7 +1584,7 @@ codes! {
         "a backup could not be read",
         "veritar cannot tell whether this backup can be restored.",
         "Check the disk and the permissions, then run the audit again.";
-    AUDIT_NEWER_DAMAGED = "audit/newer-failed", Incomplete, Warning, Fail,
+    AUDIT_NEWER_DAMAGED = "audit/newer-failed", Incomplete, Error, Fail,
         "a newer backup of this part did not pass",
         "The audit uses an older archive of this part instead. A restore would lose all changes that were made after the older archive was written.",
         "Review the findings of the newer archive, then run the backup again.";
@@ -1656,6 +1656,10 @@ codes! {
         "the images were not compared with the metadata",
         "Missing or changed images would go unnoticed.",
         "Run the audit on the archives themselves, instead of on JSON reports about them. If you must use reports, use those from `veritar audit`. The reports from `veritar verify` lack the list of blobs that this check needs. If the registry has more than 16 million blobs, also raise the limit with `--limit references=N`.";
+    AUDIT_METADATA_EMPTY = "audit/metadata-empty", Incomplete, Error, Fail,
+        "the metadata knows none of the images",
+        "The registry finds its images through the metadata, so none could be pulled after a restore.",
+        "Check that the registry still lists its repositories, and back up the metadata again. Keep the earlier backups.";
     AUDIT_INTERLOCK = "audit/interlock", Advice, Info, Fail,
         "the Swarm backup has settings of Interlock",
         "A backup of UCP lacks the settings of Interlock, its layer 7 routing. They are a config of the Swarm.",

@@ -4,11 +4,11 @@
 #![expect(clippy::print_stdout, reason = "the harness shows what a failed test has printed")]
 #![expect(unreachable_pub, reason = "the modules of a test program are not exported")]
 
+mod clusters;
 mod histories;
 mod images;
 mod ordinary;
 mod packed;
-mod quiet;
 mod readiness;
 mod rehearsals;
 mod rehearse;

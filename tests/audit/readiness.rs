@@ -331,7 +331,7 @@ const CASES: &[Case] = &[
             damaged.truncate(damaged.len() / 2);
             set.put("ucp-2026-11-20T1135.tar.gpg", damaged);
         },
-        "ready",
+        "not-ready",
         "audit/newer-failed",
     ),
     (
@@ -595,9 +595,9 @@ fn a_good_cluster_does_not_hide_a_lost_one() {
     assert_eq!(audit(&[]).0, Some(0));
     // Another day of the same cluster.
     write("2026-12-19/swarm.tgz", b"");
-    assert_eq!(audit(&[]).0, Some(0));
+    assert_eq!(audit(&["--at", "2026-12-21"]).0, Some(0));
     write("paris/swarm-2026-12-19.tgz", b"");
-    let (code, out) = audit(&[]);
+    let (code, out) = audit(&["--at", "2026-12-21"]);
     assert!(code == Some(1) && out.contains("paris"), "{out}");
     std::fs::remove_dir_all(folder.path().join("paris")).unwrap();
     // A date that is certainly wrong says nothing about the age.

@@ -139,8 +139,8 @@ fn archives_in_a_folder_for_each_day_are_one_registry() {
 #[test]
 fn a_damaged_archive_with_another_host_is_another_cluster() {
     let folder = tempfile::tempdir().unwrap();
-    write(folder.path(), "swarm-node1-2026-11-19.tgz", &swarm::manager());
-    std::fs::write(folder.path().join("swarm-node1-2026-11-20.tgz"), "").unwrap();
+    std::fs::write(folder.path().join("swarm-node1-2026-11-19.tgz"), "").unwrap();
+    write(folder.path(), "swarm-node1-2026-11-20.tgz", &swarm::manager());
     assert_eq!(audit(folder.path(), &[])["verdict"], "ready");
     std::fs::write(folder.path().join("swarm-paris-2026-11-20.tgz"), "").unwrap();
     assert_eq!(audit(folder.path(), &[])["verdict"], "not-ready");

@@ -10,7 +10,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::path::Path;
 
 use veritar_core::base_name_str;
-use veritar_history::cluster::{AuditedArchive as _, PartKind};
+use veritar_history::cluster::{AuditedArchive as _, PartKind, registry_origin};
 use veritar_history::directory_words;
 use veritar_history::document::ArchiveRecord;
 
@@ -33,6 +33,50 @@ pub(crate) struct Cluster {
 impl Cluster {
     pub(super) fn records<'r>(&self, records: &'r [ArchiveRecord]) -> impl Iterator<Item = &'r ArchiveRecord> {
         self.archives.iter().filter_map(|index| records.get(*index))
+    }
+
+    /// Returns the parts that the cluster must have.
+    ///
+    /// Each part implies those it depends on: UCP runs on Swarm, DTR runs on UCP, and DTR needs both its metadata and
+    /// its images. A plain Docker registry depends on nothing else.
+    pub(super) fn expected_parts(&self, records: &[ArchiveRecord], options: &AuditOptions) -> Vec<PartKind> {
+        if self.is_registry {
+            return vec![PartKind::Images];
+        }
+        if !options.parts.is_empty() {
+            return PartKind::ALL.into_iter().filter(|kind| options.parts.contains(kind)).collect();
+        }
+
+        // Deleted archives count: a part does not become optional because its backups are gone.
+        let archives = || self.records(records);
+        let mut known: BTreeSet<PartKind> = archives().filter_map(ArchiveRecord::part).collect();
+        // MKE 4 and MSR 4, the successors of UCP and DTR, are each restored from a single backup.
+        if archives().any(veritar_steps::is_successor) {
+            return known.into_iter().collect();
+        }
+        // MSR 3 has its own users, so it can be restored into any cluster.
+        if archives().any(registry_origin::belongs_to_msr_3) {
+            known.extend([PartKind::Dtr, PartKind::Images]);
+            if known.contains(&PartKind::Ucp) {
+                known.insert(PartKind::Swarm);
+            }
+            return known.into_iter().collect();
+        }
+        let has_dtr_images = archives().any(registry_origin::belongs_to_dtr);
+        let has_ucp_or_dtr = has_dtr_images || known.contains(&PartKind::Ucp) || known.contains(&PartKind::Dtr);
+        let has_plain_registry = known.contains(&PartKind::Images) && !has_ucp_or_dtr;
+        if has_plain_registry {
+            return known.into_iter().collect();
+        }
+
+        // `PartKind` is ordered by dependency, so all parts up to the last known one are required.
+        let last_required = match known.last() {
+            None => return Vec::new(),
+            // The DTR metadata also needs the images, which come after it.
+            Some(PartKind::Dtr) => PartKind::Images,
+            Some(kind) => *kind,
+        };
+        PartKind::ALL.into_iter().filter(|kind| *kind <= last_required).collect()
     }
 
     /// Returns whether one of `names`, as given to `--cluster` or `--ignore-cluster`, refers to this cluster.
@@ -70,11 +114,13 @@ fn is_cluster_named_in(names: &[String], id: Option<&str>, archives: &[usize], r
 /// A directory with the Swarm of one cluster and the UCP of another is treated as one set, so that the mix-up is
 /// reported.
 ///
-/// The archives in `not_clusters` back up no part, whatever their names suggest.
+/// The archives in `not_clusters` back up no part, whatever their names suggest. An archive without an identifier has
+/// that of its neighbour in its series, if both are at the same site. `neighbours` maps their record indexes.
 pub(crate) fn clusters(
     records: &[ArchiveRecord],
     options: &AuditOptions,
     not_clusters: &BTreeSet<usize>,
+    neighbours: &BTreeMap<usize, usize>,
 ) -> (Vec<Cluster>, Vec<usize>) {
     let has_part = |index: &usize| records.get(*index).is_some_and(|record| record.part().is_some());
     let (with_part, mut unassigned): (Vec<usize>, Vec<usize>) =
@@ -86,7 +132,9 @@ pub(crate) fn clusters(
     let mut by_id = BTreeMap::<&str, Vec<usize>>::new();
     let mut without_id = Vec::new();
     for (index, record) in with_part.iter().filter_map(|index| Some((*index, records.get(*index)?))) {
-        match record.cluster() {
+        let neighbour = neighbours.get(&index).and_then(|neighbour| records.get(*neighbour));
+        let neighbour = neighbour.filter(|neighbour| site(neighbour.directory()) == site(record.directory()));
+        match record.cluster().or_else(|| neighbour?.cluster()) {
             Some(id) => by_id.entry(id).or_default().push(index),
             None => without_id.push((index, record)),
         }
@@ -331,7 +379,7 @@ mod tests {
         let records = [record("swarm", "old-cluster", "node-1"), record("ucp", "new-cluster", "node-2")];
         let remaining_archives = |name: &str| -> Vec<Vec<usize>> {
             let options = AuditOptions { ignored: vec![name.into()], ..AuditOptions::at(Timestamp::UNIX_EPOCH) };
-            let (mut found, _) = clusters(&records, &options, &BTreeSet::new());
+            let (mut found, _) = clusters(&records, &options, &BTreeSet::new(), &BTreeMap::new());
             found.retain(|cluster| !cluster.is_named_in(&options.ignored, &records));
             found.into_iter().map(|cluster| cluster.archives).collect()
         };

@@ -1,13 +1,17 @@
-//! Compares the copies of a cluster's archives. A damaged copy of a plain tar can pass its own verification.
+//! Compares the copies of a cluster's archives, so that a bad copy neither replaces its original nor fails its series.
+//!
+//! A damaged copy of a plain tar can pass its own verification.
 
 use std::collections::{BTreeMap, BTreeSet};
 
 use jiff::Timestamp;
-use veritar_core::{Finding, Location, code, escaped_short};
+use veritar_core::{Finding, Location, base_name_str, code, escaped_short};
 use veritar_history::cluster::AuditedArchive as _;
+use veritar_history::date_in;
 use veritar_history::document::{ArchiveRecord, Overall};
 
 use crate::older::{copy_warning, failure_note, unchecked_note};
+use crate::ordinary::{Job, Member};
 use crate::part::Part;
 use crate::record::has_verified_layer;
 
@@ -96,14 +100,54 @@ impl AllCopies {
         Self(copied.map(|copies| Copies::new(copies, records)).collect())
     }
 
-    /// Returns `archives` without the copies that are known to be damaged.
-    pub(super) fn without_damaged(&self, archives: &[usize]) -> Vec<usize> {
-        let damaged: BTreeSet<&usize> = self.0.iter().flat_map(|copies| &copies.damaged).collect();
-        archives.iter().filter(|index| !damaged.contains(index)).copied().collect()
+    /// Removes the copies that are known to be damaged from the series of `job`.
+    pub(super) fn remove_damaged(&self, job: &mut Job<'_>) {
+        let damaged: BTreeSet<usize> = self.0.iter().flat_map(|copies| &copies.damaged).copied().collect();
+        job.group.members.retain(|member| member.file.index().is_none_or(|index| !damaged.contains(&index)));
     }
 
     /// Reports the copies that differ. Those of archives outside `parts` cause only notes.
     pub(super) fn findings(&self, parts: &[Part], records: &[ArchiveRecord]) -> Vec<Finding> {
         self.0.iter().flat_map(|copies| copies.findings(parts, records)).collect()
     }
+}
+
+/// The suffixes that `gpg --symmetric` adds. The manual of DTR encrypts its backups in this way.
+const ENCRYPTED_SUFFIXES: [&str; 2] = [".gpg", ".asc"];
+
+/// Whether `copy` is what gpg writes next to `original`, and is not known to be damaged.
+pub(super) fn is_encrypted_copy(copy: &ArchiveRecord, original: &ArchiveRecord) -> bool {
+    let is_named_so = copy.source.strip_prefix(&original.source).is_some_and(|end| ENCRYPTED_SUFFIXES.contains(&end));
+    is_named_so && !copy.is_deleted && matches!(copy.verdict, Overall::Pass | Overall::Inconclusive)
+}
+
+fn without_encryption(name: &str) -> &str {
+    ENCRYPTED_SUFFIXES.iter().find_map(|suffix| name.strip_suffix(suffix)).unwrap_or(name)
+}
+
+/// Lets an intact archive stand for its run in the series of `job`, by moving the copies that do not pass before it.
+pub(super) fn prefer_intact_copies(job: &mut Job<'_>) {
+    let part = job.group.part;
+    let is_good = |member: &Member<'_>| member.file.record().is_some_and(|own| own.is_intact() && own.part() == part);
+    let members = &mut job.group.members;
+    let good = members.iter().filter(|member| member.exists() && is_good(member));
+    let originals: BTreeMap<_, _> = good.map(|member| (run_of(member), member.dated.clone())).collect();
+
+    let mut has_moved = false;
+    for copy in members.iter_mut().filter(|member| !is_good(member)) {
+        if let Some(dated) = originals.get(&run_of(copy)) {
+            copy.dated = dated.clone();
+            has_moved = true;
+        }
+    }
+    if has_moved {
+        members.sort_by_key(|member| (member.start(), is_good(member)));
+    }
+}
+
+/// Returns a value that the files of one run have in common. A damaged file may lack the time that its content states,
+/// so a name with a date is enough.
+fn run_of<'a>(member: &Member<'a>) -> (&'a str, Option<Timestamp>) {
+    let name = without_encryption(base_name_str(member.file.describe().path));
+    (name, if date_in(name).is_some() { None } else { member.start() })
 }

@@ -13,11 +13,13 @@
 use jiff::{SignedDuration, Timestamp};
 use veritar_core::code::{self, Code, Severity};
 use veritar_core::{Finding, Location, counted, escaped_message, escaped_short, hex, human_bytes};
+use veritar_history::Census;
 use veritar_history::cluster::registry_origin::{is_storage, is_undated_storage};
 use veritar_history::cluster::{AuditedArchive as _, PartKind};
 use veritar_history::document::{ArchiveRecord, Blob, RegistryBlobs, TaggedImage};
 
 use crate::acceptance::Acceptances;
+use crate::details::Details;
 use crate::options::AuditOptions;
 use crate::part::{Part, PartStatus};
 
@@ -27,23 +29,72 @@ const MAX_NAMED: usize = 3;
 /// The clocks of the replicas of a registry are assumed to differ by less than this.
 const MAX_CLOCK_DIFFERENCE: SignedDuration = SignedDuration::from_mins(10);
 
+/// Without a receipt, the time of a backup may be that of its end, which can be this much later than its start.
+const MAX_BACKUP_DURATION: SignedDuration = SignedDuration::from_hours(24);
+
+/// The rule sets for the versions of DTR whose tables veritar can read, which begin with 2.2.
+const READABLE_LAYOUTS: [&str; 4] = ["dtr-2.2", "dtr-2.9", "dtr-2.10", "msr-3"];
+
+/// The tables of which at least one has a row if the registry has any image.
+const IMAGE_TABLES: [&str; 3] = ["repositories", "tags", "blobs"];
+
+/// Errors with these codes mean that metadata and images which passed one by one do not fit together.
+pub(super) const MISMATCH_CODES: [&Code; 4] = [
+    &code::AUDIT_IMAGES_INCOMPLETE,
+    &code::AUDIT_BLOBS_CHANGED,
+    &code::AUDIT_IMAGES_DELETED,
+    &code::AUDIT_METADATA_EMPTY,
+];
+
 /// Compares the image backup among `parts` with the metadata backup, if both passed their verification.
-pub(crate) fn check(parts: &[Part], records: &[ArchiveRecord], options: &AuditOptions) -> Vec<Finding> {
+pub(super) fn check(
+    parts: &[Part],
+    records: &[ArchiveRecord],
+    options: &AuditOptions,
+    details: &dyn Details,
+) -> Vec<Finding> {
     let passed = |kind| {
-        let part = parts.iter().find(|part| part.kind == kind && part.status == PartStatus::Present)?;
-        records.get(part.archive?)
+        let index = parts.iter().find(|part| part.kind == kind && part.status == PartStatus::Present)?.archive?;
+        Some((index, records.get(index)?))
     };
-    match (passed(PartKind::Dtr), passed(PartKind::Images)) {
-        (Some(metadata), Some(images)) => compare(metadata, images, options),
-        _ => Vec::new(),
+    let (Some((index, metadata)), Some((_, images))) = (passed(PartKind::Dtr), passed(PartKind::Images)) else {
+        return Vec::new();
+    };
+
+    let stored = images.blobs.as_ref().map_or(0, |blobs| blobs.stored.len());
+    if stored > 0 && knows_no_image(metadata, || details.census(index)) {
+        let (metadata, images, stored) = (name(metadata), name(images), counted(stored, "blob"));
+        let message = format!("{metadata} has no repository, tag or blob, but {images} has {stored}");
+        return vec![Finding::new(&code::AUDIT_METADATA_EMPTY, Location::whole(), message)];
     }
+    compare(metadata, images, options)
+}
+
+/// Whether the tables about images have no rows. Rows that veritar does not understand still show in the census.
+fn knows_no_image(metadata: &ArchiveRecord, census: impl FnOnce() -> Option<Census>) -> bool {
+    let is_readable = metadata.rules.iter().any(|rules| READABLE_LAYOUTS.contains(&&*rules.id));
+    let lists_nothing = metadata.blobs.as_ref().is_some_and(|listed| *listed == RegistryBlobs::default());
+    if !is_readable || !lists_nothing {
+        return false;
+    }
+    let is_image_table =
+        |item: &str| item.rsplit_once("rethink/").is_some_and(|(_, table)| IMAGE_TABLES.contains(&table));
+    census().is_some_and(|census| !census.items.iter().any(|(name, item)| is_image_table(name) && item.amount() > 0))
+}
+
+/// Returns whether `metadata` has tags, and `images` has every blob that they needed when it was made.
+pub(super) fn has_all_needed(metadata: &ArchiveRecord, images: &ArchiveRecord) -> bool {
+    let (Some(listed), Some(stored)) = (&metadata.blobs, &images.blobs) else { return false };
+    let needed = Comparison::of_tags(&Storage::new(&stored.stored), listed);
+    let order = BackupOrder::new(metadata, images, listed);
+    let are_all_newer = needed.missing.iter().all(|(_, image)| order.was_pushed_after_backup(*image));
+    needed.count > 0 && !needed.is_mostly_missing() && are_all_newer
 }
 
 /// Returns whether `images` has most of the blobs that the tags in `metadata` need.
 pub(super) fn are_of_same_registry(metadata: &ArchiveRecord, images: &ArchiveRecord) -> bool {
     let (Some(listed), Some(stored)) = (&metadata.blobs, &images.blobs) else { return false };
-    let blobs = listed.images.iter().flat_map(|image| group_by_digest(&image.blobs, Some(image)));
-    let needed = Comparison::new(&Storage::new(&stored.stored), blobs);
+    let needed = Comparison::of_tags(&Storage::new(&stored.stored), listed);
     needed.count > 0 && !needed.is_mostly_missing()
 }
 
@@ -58,14 +109,13 @@ fn compare(metadata: &ArchiveRecord, images: &ArchiveRecord, options: &AuditOpti
     let storage = Storage::new(&stored.stored);
 
     // The metadata lists three kinds of blobs. Tagged images need the first kind, so only these must be present.
-    let needed =
-        Comparison::new(&storage, listed.images.iter().flat_map(|image| group_by_digest(&image.blobs, Some(image))));
+    let needed = Comparison::of_tags(&storage, listed);
     // No tagged image needs the unused blobs, so garbage collection may delete them.
     let unused = Comparison::new(&storage, group_by_digest(&listed.unused, None));
     // The registry need not store the optional blobs, such as layers that are hosted elsewhere.
     let optional = Comparison::new(&storage, group_by_digest(&listed.optional, None));
 
-    let order = BackupOrder::new(metadata, images, listed, options);
+    let order = BackupOrder::new(metadata, images, listed);
     let mut findings = Vec::new();
     for (code, missing) in missing_by_cause(&needed, &unused, &order) {
         if !missing.is_empty() {
@@ -174,6 +224,11 @@ impl<'a> Comparison<'a> {
         comparison
     }
 
+    /// Compares the blobs that tagged images need.
+    fn of_tags(storage: &Storage, listed: &'a RegistryBlobs) -> Self {
+        Self::new(storage, listed.images.iter().flat_map(|image| group_by_digest(&image.blobs, Some(image))))
+    }
+
     fn is_mostly_missing(&self) -> bool {
         self.missing.len() > self.count / 2
     }
@@ -222,7 +277,7 @@ struct BackupOrder {
 }
 
 impl BackupOrder {
-    fn new(metadata: &ArchiveRecord, images: &ArchiveRecord, listed: &RegistryBlobs, options: &AuditOptions) -> Self {
+    fn new(metadata: &ArchiveRecord, images: &ArchiveRecord, listed: &RegistryBlobs) -> Self {
         if is_undated_storage(images) {
             return Self { is_metadata_newer: false, complete_until: None };
         }
@@ -244,8 +299,8 @@ impl BackupOrder {
         let has_later_push = last_push.zip(latest.max(images.newest_member)).is_some_and(|(push, end)| push > end);
         let is_metadata_newer = is_metadata_taken_later || has_later_push;
 
-        // A receipt says when the archiving began. Any other time may be that of its end, which can be hours later.
-        let margin = if images.receipt.is_some() { MAX_CLOCK_DIFFERENCE } else { options.max_distance };
+        // A receipt says when the archiving began.
+        let margin = if images.receipt.is_some() { MAX_CLOCK_DIFFERENCE } else { MAX_BACKUP_DURATION };
         // Older metadata lists only images that were pushed before the archiving began.
         let complete_until = match taken {
             Some(taken) if is_metadata_newer => taken.checked_sub(margin).ok(),

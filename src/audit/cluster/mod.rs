@@ -1,24 +1,27 @@
-//! Audits the backups of Docker clusters.
+//! Audits the backups of Docker clusters. `ordinary` checks the series of each part, and this module adds what only a
+//! comparison of the parts can show.
 //!
 //! ```text
-//! records ──► clusters, registries ──► copies, selection
-//!         ──► checks, expectations, history, images, misfits, older ──► set
+//! records ──► clusters, registries ──► copies, succession ──► parts ──► selection ──► checks ──► set
+//!             one list for each        one series for         checked   one archive    │
+//!             cluster                  each job               series    for each part  archives, images, spares, restore
 //! ```
 
+mod archives;
 mod checks;
 mod clusters;
 mod copies;
-mod expectations;
-mod history;
+mod findings;
 mod images;
-mod misfits;
 mod names;
-mod older;
+mod parts;
 mod registries;
+mod restore;
 mod selection;
 mod set;
+mod spares;
+mod succession;
 
-pub(crate) use checks::check_cluster;
+pub(crate) use checks::check_clusters;
 pub(crate) use clusters::{Cluster, clusters};
-pub(crate) use misfits::Misfit;
 pub use set::BackupSet;

@@ -47,8 +47,8 @@ pub(crate) fn split(archives: &mut Vec<usize>, records: &[ArchiveRecord], option
             has_images_of_cluster = true;
             continue;
         }
-        for (index, _) in backups().filter(|(_, record)| !record.is_deleted) {
-            registries.entry(series.key.clone()).or_default().push(*index);
+        if backups().any(|(_, record)| !record.is_deleted) {
+            registries.entry(series.key.clone()).or_default().extend(backups().map(|(index, _)| *index));
         }
     }
 

@@ -1,4 +1,4 @@
-//! Selects the archives that a cluster would be restored from.
+//! Selects the archives that a cluster would be restored from, among those of its checked series.
 //!
 //! A *backup set* has one archive for each *part* of the cluster: Swarm, its management layer UCP, the metadata of the
 //! registry DTR, and its images. A *record* is the JSON report on a verified archive.
@@ -7,27 +7,29 @@
 //! when it was taken. Otherwise only the modification time of the file is known, which copying may have made later.
 
 use std::cmp::Reverse;
-use std::collections::BTreeMap;
 
-use jiff::Timestamp;
-use veritar_core::code::{self, Severity};
-use veritar_history::cluster::registry_origin::is_undated_storage;
+use jiff::{SignedDuration, Timestamp};
+use veritar_core::code;
 use veritar_history::cluster::{AuditedArchive as _, PartKind};
 use veritar_history::document::{ArchiveRecord, Overall};
-use veritar_history::{Schedule, SeriesPosition, plausible_times};
+use veritar_history::{AgeLimit, AgeOrigin};
 use veritar_steps::flaws;
 
-use super::images;
+use super::parts::{CheckedPart, Standing};
 use crate::options::AuditOptions;
+use crate::ordinary::{MAX_RUN_DURATION, Series, is_in_future};
 use crate::part::{Part, PartStatus};
 
 /// The maximum number of earlier sets to try, so that thousands of archives cause no noticeable delay.
 const MAX_EARLIER_SETS: usize = 1000;
 
 /// The existing archives of one cluster, from which backup sets are chosen.
-pub(crate) struct Candidates<'a> {
+pub(super) struct Candidates<'a> {
     records: &'a [ArchiveRecord],
     archives: Vec<Candidate>,
+    parts: &'a [CheckedPart],
+    /// The parts that a set must have.
+    kinds: &'a [PartKind],
     options: &'a AuditOptions,
 }
 
@@ -43,234 +45,206 @@ struct Candidate {
     sequence: Option<u64>,
     /// Whether `taken` is a stated time. Otherwise it is the file time, which copying may have made later.
     is_stated: bool,
+    is_in_future: bool,
     /// Whether it belongs to any set with metadata, because it is storage without a date.
     is_timeless: bool,
-    /// The modification time of the archive's newest member.
-    newest_member: Option<Timestamp>,
+    /// Whether a restore should avoid it even if it passes, for example because it has shrunk.
+    is_doubtful: bool,
+    rank: Rank,
 }
 
-/// The sort key of an archive, which is highest for the newest one. The fields are compared from top to bottom.
-#[derive(PartialEq, Eq, PartialOrd, Ord)]
-struct Recency {
-    /// The best estimate of when the backup was taken.
-    estimated_time: Timestamp,
-    sequence: Option<u64>,
-    taken: Timestamp,
+/// The sort key of an archive within its part, which is highest for the best one.
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+struct Rank {
+    is_newest_of_leading: bool,
+    /// The time in its series, which also knows sequence numbers and the times of members.
+    time: Option<Timestamp>,
+    is_leading: bool,
+    position: usize,
 }
 
 impl Candidate {
-    /// Returns a sort key that is highest for the newest archive.
-    ///
-    /// Copying can change file times in any order, but not the times of members. For a passing archive without a stated
-    /// time, the newest member therefore decides.
-    fn recency(&self) -> Recency {
-        let uses_members = self.status == PartStatus::Present && !self.is_stated;
-        let estimated_time = match self.newest_member {
-            Some(newest_member) if uses_members => newest_member.min(self.taken),
-            _ => self.taken,
-        };
-        Recency { estimated_time, sequence: self.sequence, taken: self.taken }
+    fn has_passed(&self) -> bool {
+        self.status == PartStatus::Present
+    }
+
+    fn as_part(&self) -> Part {
+        Part { kind: self.kind, status: self.status, archive: Some(self.index) }
     }
 }
 
 impl<'a> Candidates<'a> {
-    pub(crate) fn new(records: &'a [ArchiveRecord], archives: &[usize], options: &'a AuditOptions) -> Self {
-        let times = times(records, archives, options.restore_time);
-        let candidate = |index: &usize| {
-            let record = records.get(*index).filter(|record| !record.is_deleted)?;
-            let status = match record.verdict {
-                Overall::Pass if record.has_problem(&code::SOURCE_REJECTED) => PartStatus::Damaged,
-                Overall::Pass => PartStatus::Present,
-                Overall::Fail => PartStatus::Damaged,
-                Overall::Inconclusive | Overall::Error => PartStatus::Undecided,
+    pub(super) fn new(
+        records: &'a [ArchiveRecord],
+        parts: &'a [CheckedPart],
+        kinds: &'a [PartKind],
+        options: &'a AuditOptions,
+    ) -> Self {
+        let mut candidates = Self { records, archives: Vec::new(), parts, kinds, options };
+        for part in parts {
+            candidates.add_series(part, &part.leading, None);
+            for spare in &part.spares {
+                candidates.add_series(part, &spare.series, Some(spare.standing));
+            }
+        }
+        candidates
+    }
+
+    /// `standing` is `None` for the leading series.
+    fn add_series(&mut self, part: &CheckedPart, series: &Series, standing: Option<Standing>) {
+        let is_leading = standing.is_none();
+        let newest = series.newest().and_then(|newest| newest.record);
+        for (position, backup) in series.backups.iter().enumerate().filter(|(_, backup)| !backup.is_deleted) {
+            let Some(index) = backup.record else { continue };
+            let Some(record) = self.records.get(index).filter(|record| record.part() == Some(part.kind)) else {
+                continue;
             };
-            let taken = times.get(index).copied().flatten().unwrap_or(Timestamp::MIN);
             let is_stated = record.stated_time().is_some();
-            let sequence = record.receipt.as_ref().map(|receipt| receipt.sequence);
-            let newest_member = record.newest_member;
-            Some(Candidate {
-                index: *index,
-                kind: record.part()?,
-                status,
-                taken,
-                sequence,
+            let taken = if is_stated { backup.start() } else { record.taken() };
+            let is_newest_of_leading = is_leading && newest == Some(index);
+            self.archives.push(Candidate {
+                index,
+                kind: part.kind,
+                status: status_of(record),
+                taken: taken.unwrap_or(Timestamp::MIN),
+                sequence: record.receipt.as_ref().map(|receipt| receipt.sequence),
                 is_stated,
-                is_timeless: is_undated_storage(record),
-                newest_member,
-            })
-        };
-        Self { records, archives: archives.iter().filter_map(candidate).collect(), options }
+                is_in_future: is_in_future(backup, self.options),
+                is_timeless: part.is_timeless && is_newest_of_leading,
+                is_doubtful: series.doubtful.contains(&index) || standing == Some(Standing::Retired),
+                rank: Rank { is_newest_of_leading, time: backup.start(), is_leading, position },
+            });
+        }
     }
 
-    /// Returns the newest backup set, with one part for each of `kinds`.
-    pub(crate) fn newest_set(&self, kinds: &[PartKind]) -> Vec<Part> {
-        self.set_until(Timestamp::MAX, kinds)
+    /// Returns the archives that show the current state of the cluster. A spare only offers good ones, and a date in
+    /// the future only counts if its part has no other.
+    fn current(&self) -> Vec<Candidate> {
+        let mut current = self.archives.clone();
+        current.retain(|archive| archive.rank.is_leading || (archive.has_passed() && !archive.is_doubtful));
+        for kind in self.kinds {
+            if current.iter().any(|archive| archive.kind == *kind && !archive.is_in_future) {
+                current.retain(|archive| archive.kind != *kind || !archive.is_in_future);
+            }
+        }
+        current
     }
 
-    /// Returns the newest archive of `kinds` that has a stated time, whether or not it passes.
-    pub(crate) fn newest_stated(&self, kinds: &[PartKind]) -> Option<&'a ArchiveRecord> {
-        let stated = self.archives.iter().filter(|archive| archive.is_stated && kinds.contains(&archive.kind));
+    /// Returns the newest backup set.
+    pub(super) fn newest_set(&self) -> Vec<Part> {
+        self.set_of(&self.current())
+    }
+
+    /// Returns the newest archive that has a stated time, whether or not it passes.
+    pub(super) fn newest_stated(&self) -> Option<&'a ArchiveRecord> {
+        let stated = self.current().into_iter().filter(|archive| archive.is_stated);
         self.records.get(stated.max_by_key(|archive| archive.taken)?.index)
     }
 
-    /// Returns the newest passing archive of each of `kinds`, however old it is, or else the newest that is only
-    /// flawed. Parts with neither are left out.
-    pub(crate) fn newest_restorable(&self, kinds: &[PartKind]) -> Vec<Part> {
-        let has_passed = |archive: &Candidate| archive.status == PartStatus::Present;
-        let is_flawed = |archive: &Candidate| self.records.get(archive.index).and_then(flaws).is_some();
-        let newest = |kind: &PartKind| {
-            let of_kind = self.archives.iter().filter(|archive| archive.kind == *kind);
-            let restorable = of_kind.filter(|archive| has_passed(archive) || is_flawed(archive));
-            let archive = restorable.max_by_key(|archive| (has_passed(archive), archive.recency()))?;
-            Some(Part { kind: *kind, status: archive.status, archive: Some(archive.index) })
+    /// Whether a restore would use these archives without hesitation.
+    pub(super) fn are_sound(&self, parts: &[Part]) -> bool {
+        let is_sound = |part: &Part| {
+            let mut archives = self.archives.iter().filter(|archive| Some(archive.index) == part.archive);
+            part.status == PartStatus::Present && archives.all(|archive| !archive.is_doubtful)
         };
-        kinds.iter().filter_map(newest).collect()
+        parts.iter().all(is_sound)
     }
 
-    /// Returns the archives of a part: those that passed, then the others, and both newest first.
-    pub(super) fn best_first(&self, kind: PartKind) -> impl Iterator<Item = &'a ArchiveRecord> {
-        let mut archives: Vec<&Candidate> = self.archives.iter().filter(|archive| archive.kind == kind).collect();
-        archives.sort_by_key(|archive| Reverse((archive.status == PartStatus::Present, archive.recency())));
-        archives.into_iter().filter_map(|archive| self.records.get(archive.index))
+    /// Returns the best passing archive of each part, however old it is, or else the newest that is only flawed. Parts
+    /// with neither are left out.
+    pub(super) fn best_restorable(&self) -> Vec<Part> {
+        let is_flawed = |archive: &Candidate| self.records.get(archive.index).and_then(flaws).is_some();
+        let best = |kind: &PartKind| {
+            let of_kind = self.archives.iter().filter(|archive| archive.kind == *kind);
+            let restorable = of_kind.filter(|archive| archive.has_passed() || is_flawed(archive));
+            restorable.max_by_key(|archive| (archive.has_passed(), !archive.is_doubtful, archive.rank))
+        };
+        self.kinds.iter().filter_map(best).map(Candidate::as_part).collect()
     }
 
-    /// Returns the newest earlier set in which every part passed and no images are missing.
-    pub(crate) fn earlier_set(&self, kinds: &[PartKind]) -> Option<Vec<Part>> {
-        let mut times: Vec<Timestamp> = self.archives.iter().map(|archive| archive.taken).collect();
+    /// Returns the sets in which every archive is sound, newest first.
+    pub(super) fn sound_sets(&self) -> impl Iterator<Item = Vec<Part>> {
+        let mut sound = self.archives.clone();
+        sound.retain(|archive| archive.has_passed() && !archive.is_doubtful);
+        let mut times: Vec<Timestamp> = sound.iter().map(|archive| archive.taken).collect();
         times.sort_unstable_by_key(|time| Reverse(*time));
         times.dedup();
-        // The first time is skipped, because it gives the newest set.
-        let sets = times.into_iter().skip(1).map(|time| self.set_until(time, kinds));
 
-        // Comparing metadata with images is slow, and several sets may share the same pair, so the results are cached.
-        let mut compared = BTreeMap::new();
-        let mut has_all_images = |parts: &[Part]| {
-            let pair = parts
-                .iter()
-                .filter(|part| matches!(part.kind, PartKind::Dtr | PartKind::Images))
-                .map(|part| part.archive);
-            *compared.entry(pair.collect::<Vec<_>>()).or_insert_with(|| {
-                let findings = images::check(parts, self.records, self.options);
-                findings.iter().all(|finding| finding.severity < Severity::Error)
-            })
-        };
-        sets.take(MAX_EARLIER_SETS)
-            .find(|parts| parts.iter().all(|part| part.status == PartStatus::Present) && has_all_images(parts))
+        let sets = times.into_iter().take(MAX_EARLIER_SETS).map(move |time| {
+            sound.retain(|archive| archive.taken <= time || archive.is_timeless);
+            self.set_of(&sound)
+        });
+        sets.filter(|parts| parts.iter().all(|part| part.status == PartStatus::Present))
     }
 
-    /// Returns the backup set as it was at `time`, ignoring all later archives.
-    fn set_until(&self, time: Timestamp, kinds: &[PartKind]) -> Vec<Part> {
-        let is_timeless = |archive: &Candidate| archive.is_timeless && kinds.contains(&PartKind::Dtr);
-        let of_kinds = || self.archives.iter().copied().filter(|archive| kinds.contains(&archive.kind));
-        let archives = || of_kinds().filter(|archive| archive.taken <= time && !is_timeless(archive));
-        // The archives of a set are at most `max_distance` older than the newest one. Stated times are preferred for
-        // finding that archive, because copying makes file times too late.
-        let stated = archives().filter(|archive| archive.is_stated).map(|archive| archive.taken).max();
-        let newest = stated.or_else(|| archives().map(|archive| archive.taken).max()).unwrap_or(time);
-        let oldest = newest.saturating_sub(self.options.max_distance).unwrap_or(Timestamp::MIN);
+    /// Returns the newest set that these archives form.
+    fn set_of(&self, archives: &[Candidate]) -> Vec<Part> {
+        // Stated times are preferred for finding the newest archive, because copying makes file times too late.
+        let dated = || archives.iter().filter(|archive| !archive.is_timeless);
+        let stated = dated().filter(|archive| archive.is_stated).map(|archive| archive.taken).max();
+        let newest = stated.or_else(|| dated().map(|archive| archive.taken).max()).unwrap_or(Timestamp::MIN);
         // An undated archive that was copied later must not count as newer than the dated ones.
-        let capped = || {
-            let timeless = of_kinds().filter(is_timeless).map(|storage| Candidate { taken: newest, ..storage });
-            archives().map(|archive| Candidate { taken: archive.taken.min(newest), ..archive }).chain(timeless)
+        let capped = |archive: &Candidate| {
+            let taken = if archive.is_timeless { newest } else { archive.taken.min(newest) };
+            Candidate { taken, ..*archive }
         };
 
         // The choice of the Swarm backup depends on the time of the UCP backup. UCP comes after Swarm in `kinds`, so
         // the loop runs in reverse.
         let mut ucp_time = newest;
-        let mut parts: Vec<Part> = Vec::with_capacity(kinds.len());
-        for kind in kinds.iter().rev().copied() {
-            let of_kind = || capped().filter(move |archive| archive.kind == kind);
-            let recent: Vec<Candidate> = of_kind().filter(|archive| archive.taken >= oldest).collect();
+        let mut parts: Vec<Part> = Vec::with_capacity(self.kinds.len());
+        for kind in self.kinds.iter().rev().copied() {
+            let of_kind = || archives.iter().filter(move |archive| archive.kind == kind).map(capped);
+            let recent: Vec<Candidate> = of_kind().filter(|archive| self.is_near(archive, newest)).collect();
             let chosen = choose(kind, &recent, ucp_time);
             if kind == PartKind::Ucp {
                 ucp_time = chosen.map_or(newest, |archive| archive.taken);
             }
 
-            let newest_of_kind = of_kind().max_by_key(Candidate::recency);
-            let (status, archive) = match (chosen, newest_of_kind) {
-                (Some(archive), _) => (archive.status, Some(archive.index)),
-                (None, Some(archive)) => (PartStatus::Stale, Some(archive.index)),
-                (None, None) => (PartStatus::Missing, None),
-            };
-            parts.push(Part { kind, status, archive });
+            parts.push(match (chosen, of_kind().max_by_key(|archive| archive.rank)) {
+                (Some(archive), _) => archive.as_part(),
+                (None, Some(archive)) => Part { status: PartStatus::Stale, ..archive.as_part() },
+                (None, None) => Part { kind, status: PartStatus::Missing, archive: None },
+            });
         }
         parts.reverse();
         parts
     }
 
-    /// Returns the archives of a part that are newer than the selected one and did not pass.
-    pub(crate) fn newer_failures(&self, part: &Part) -> Vec<&'a ArchiveRecord> {
-        let selected = self.archives.iter().find(|archive| Some(archive.index) == part.archive);
-        let is_newer = |archive: &&Candidate| {
-            selected.is_some_and(|selected| archive.kind == part.kind && archive.recency() > selected.recency())
-        };
-        let failures = self.archives.iter().filter(is_newer).filter(|archive| archive.status != PartStatus::Present);
-        failures.filter_map(|archive| self.records.get(archive.index)).collect()
+    /// Whether an archive is recent enough for a set whose newest archive was taken at `newest`.
+    fn is_near(&self, archive: &Candidate, newest: Timestamp) -> bool {
+        let Some(part) = self.parts.iter().find(|part| part.kind == archive.kind) else { return false };
+        let grace = if part.is_awaited { MAX_RUN_DURATION } else { SignedDuration::ZERO };
+        let oldest = newest.saturating_sub(self.options.max_distance.saturating_add(grace)).unwrap_or(Timestamp::MIN);
+
+        // The table of a part says how long its last backup may have to last.
+        let stated_limit = part.leading.age_limit.filter(|limit| limit.origin == AgeOrigin::Table);
+        let is_within = |limit: AgeLimit| !limit.is_exceeded(archive.taken, oldest, &self.options.grouping.zone);
+        archive.taken >= oldest || stated_limit.is_some_and(is_within)
+    }
+}
+
+fn status_of(record: &ArchiveRecord) -> PartStatus {
+    match record.verdict {
+        Overall::Pass if record.has_problem(&code::SOURCE_REJECTED) => PartStatus::Damaged,
+        Overall::Pass => PartStatus::Present,
+        Overall::Fail => PartStatus::Damaged,
+        Overall::Inconclusive | Overall::Error => PartStatus::Undecided,
     }
 }
 
 /// Chooses the archive of one part from those that are `recent` enough for the set.
 fn choose(kind: PartKind, recent: &[Candidate], ucp_time: Timestamp) -> Option<Candidate> {
-    let passed = recent.iter().copied().filter(|archive| archive.status == PartStatus::Present);
+    let passed = recent.iter().copied().filter(Candidate::has_passed);
     let best_passed = if kind == PartKind::Swarm {
         // Hourly Swarm backups are common, and the one closest to the UCP backup fits best.
         let distance_to_ucp = |archive: &Candidate| archive.taken.duration_since(ucp_time).abs();
-        passed.min_by_key(|archive| (distance_to_ucp(archive), Reverse(archive.sequence)))
+        passed.min_by_key(|archive| (distance_to_ucp(archive), Reverse(archive.sequence), archive.index))
     } else {
-        // If the user gives the storage, an archive may be that of a volume which the registry no longer uses.
-        passed.max_by_key(|archive| (archive.is_timeless, archive.recency()))
+        passed.max_by_key(|archive| archive.rank)
     };
-    if best_passed.is_some() {
-        return best_passed;
-    }
 
     // An archive that could not be opened may be intact, so it is preferred to a damaged one.
     let is_undecided = |archive: &Candidate| archive.status == PartStatus::Undecided;
-    recent.iter().copied().max_by_key(|archive| (is_undecided(archive), archive.recency()))
-}
-
-/// Returns the time of each archive by record index.
-///
-/// Receipts number the backups of a series. A time that contradicts these numbers comes from a wrong clock, and is
-/// replaced with the time of a neighbouring backup.
-pub(crate) fn times(
-    records: &[ArchiveRecord],
-    archives: &[usize],
-    now: Timestamp,
-) -> BTreeMap<usize, Option<Timestamp>> {
-    let mut by_series = BTreeMap::<Option<&str>, Vec<(usize, SeriesPosition<'_>)>>::new();
-    for (index, record) in archives.iter().filter_map(|index| Some((*index, records.get(*index)?))) {
-        let receipt = record.receipt.as_ref();
-        let numbered = receipt.map(|receipt| (record.directory(), receipt.sequence));
-        let position = SeriesPosition { numbered, taken: record.taken() };
-        by_series.entry(receipt.map(|receipt| receipt.numbered_in())).or_default().push((index, position));
-    }
-    let in_series = by_series.into_values().flat_map(|series| {
-        let (indexes, positions): (Vec<usize>, Vec<SeriesPosition<'_>>) = series.into_iter().unzip();
-        indexes.into_iter().zip(plausible_times(&positions, now))
-    });
-    in_series.collect()
-}
-
-/// Returns how often a part is backed up. The archives of several managers from one day show no schedule.
-pub(crate) fn schedule(
-    kind: PartKind,
-    records: &[ArchiveRecord],
-    times: &BTreeMap<usize, Option<Timestamp>>,
-    now: Timestamp,
-) -> Option<Schedule> {
-    let position = |(index, taken): (&usize, &Option<Timestamp>)| {
-        let record = records.get(*index).filter(|record| record.part() == Some(kind))?;
-        let numbered = record.receipt.as_ref().map(|receipt| (receipt.numbered_in(), receipt.sequence));
-        Some(SeriesPosition { numbered, taken: *taken })
-    };
-    let mut passed = times
-        .keys()
-        .filter_map(|index| records.get(*index))
-        .filter(|record| record.is_comparable() && record.part() == Some(kind));
-    // One backup and its failed attempts are no schedule.
-    passed.nth(1)?;
-    let mut positions: Vec<SeriesPosition<'_>> = times.iter().filter_map(position).collect();
-    positions.sort_by_key(|position| position.taken);
-    Schedule::of(positions, now).filter(Schedule::spans_days)
+    best_passed.or_else(|| recent.iter().copied().max_by_key(|archive| (is_undecided(archive), archive.rank)))
 }

@@ -9,8 +9,6 @@ use veritar_history::cluster::{AuditedArchive as _, PartKind};
 use veritar_history::document::{ArchiveRecord, Overall};
 use veritar_steps::{ClusterRestore, RestoreTarget, Step, UserOptions, flaws, rescue};
 
-use crate::alarms::is_alarming_in_cluster;
-use crate::options::AuditOptions;
 use crate::part::Part;
 use crate::readiness::Readiness;
 use crate::record::{RestoreLoss, describe_flaws, offer_flawed};
@@ -29,17 +27,21 @@ pub struct BackupSet {
     pub parts: Vec<Part>,
     /// The findings about the set, such as a missing part.
     pub findings: Vec<Finding>,
+    /// The positions in `findings` of the warnings that a quiet audit prints.
+    pub(super) alarms: BTreeSet<usize>,
     /// The newest earlier set in which every part passed. It is looked for only if `parts` cannot be restored together.
     pub earlier: Option<Vec<Part>>,
     /// The best archives to restore after a disaster, whether or not the set is ready. These are `parts` if all of them
     /// passed and fit together. Otherwise they are the `earlier` set or the best archive of each part, which may be
     /// flawed.
     pub to_restore: Vec<Part>,
+    /// The record indexes of the intact archives that a restore avoids, such as those that have shrunk.
+    pub(super) avoided: BTreeSet<usize>,
     /// The record index of the most recently rehearsed archive of each part that has been rehearsed.
     pub rehearsed: Vec<usize>,
     /// The record indexes of all archives of the cluster, including deleted ones, oldest first.
     pub history: Vec<usize>,
-    /// The number of parts that were backed up on several days, so that their age could be checked without a limit.
+    /// The number of parts whose age was checked, against a limit or against their schedule.
     pub(crate) scheduled_parts: usize,
     /// The options with which the archives were verified.
     pub(super) repeated: UserOptions,
@@ -47,12 +49,12 @@ pub struct BackupSet {
 
 impl BackupSet {
     /// Whether a quiet audit prints the set even if it is ready.
-    pub(crate) fn has_alarm(&self, options: &AuditOptions) -> bool {
-        self.alarms(options).next().is_some()
+    pub(crate) fn has_alarm(&self) -> bool {
+        !self.alarms.is_empty()
     }
 
-    pub(crate) fn alarms(&self, options: &AuditOptions) -> impl Iterator<Item = &Finding> {
-        self.findings.iter().filter(|finding| is_alarming_in_cluster(finding, &options.lowered))
+    pub(crate) fn alarms(&self) -> impl Iterator<Item = &Finding> {
+        self.alarms.iter().filter_map(|position| self.findings.get(*position))
     }
 
     /// Returns the findings of one severity, the most serious first.
@@ -160,8 +162,13 @@ impl BackupSet {
         // The history is sorted oldest first.
         let index = *self.history.iter().rfind(|index| records.get(**index).is_some_and(is_existing_backup))?;
         let newest = records.get(index)?;
-        if Some(index) == restored || newest.verdict == Overall::Pass {
+        if Some(index) == restored {
             return None;
+        }
+        if newest.verdict == Overall::Pass {
+            return self.avoided.contains(&index).then(|| {
+                format!("The newest backup, {}, is intact, but is not used because of its error", newest.source)
+            });
         }
 
         if let Some(offer) = offer_flawed(newest) {

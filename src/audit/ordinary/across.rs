@@ -2,50 +2,22 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use veritar_core::code::{self, Severity};
-use veritar_core::{Finding, Location, escaped_short, shell_quoted};
+use veritar_core::{Finding, Location, code, escaped_short, shell_quoted};
 use veritar_history::document::ArchiveRecord;
-use veritar_history::{ItemKind, SeriesTable, document, short_name, strays};
+use veritar_history::{document, short_name, strays};
 
 use super::grouping::Group;
-use super::{AllSeries, Series, checks, runs};
-use crate::alarms::{CompanionDumps, is_alarming_in_series};
+use super::{AllSeries, Series, runs};
+use crate::alarms::{CompanionDumps, is_alarming_in_audit};
 use crate::details::Details;
 
 impl<'a> AllSeries<'a> {
     pub(super) fn compare_series(&self, listed: &mut [Series], details: &dyn Details) {
-        self.report_incomplete_runs(listed, details);
+        runs::report_incomplete(&mut Vec::from_iter(&mut *listed), self.options, details);
 
         self.warn_of_strays(listed);
         self.warn_of_broad_acceptances(listed);
         self.mute_routine_warnings(listed);
-    }
-
-    fn report_incomplete_runs(&self, listed: &mut [Series], details: &dyn Details) {
-        for run in runs::incomplete(listed, self.options.restore_time) {
-            let witness = escaped_short(listed[run.witness].name.as_bytes());
-            let series = &mut listed[run.missing];
-            let is_reported = series.findings.iter().any(|finding| *finding.code == code::AUDIT_TOO_OLD);
-            if is_reported || series.table.as_ref().is_some_and(SeriesTable::states_schedule) {
-                continue;
-            }
-            let Some(newest) = series.newest() else { continue };
-
-            let census = newest.record.and_then(|index| details.census(index)).unwrap_or_default();
-            let has_database = census.items.values().any(|item| item.kind == ItemKind::Database && item.amount() > 0);
-            let may_skip_a_run = self.options.max_age.is_some_and(|limit| limit.as_secs() >= 2 * run.interval);
-            let severity = if has_database && !may_skip_a_run { Severity::Error } else { Severity::Warning };
-
-            let (date, name) = (run.time.strftime("%Y-%m-%d"), escaped_short(series.name.as_bytes()));
-            let message = format!("the run of {date} wrote {witness}, but unlike the three runs before, not {name}");
-            let fix = Some(format!(
-                "{} {}",
-                code::AUDIT_RUN_INCOMPLETE.fix,
-                checks::how_to_ignore(&series.name, series.table.as_ref())
-            ));
-            let finding = Finding::new(&code::AUDIT_RUN_INCOMPLETE, Location::whole(), message);
-            series.add(Finding { fix, severity, ..finding }, self.options);
-        }
     }
 
     /// Marks the warnings that a quiet audit never prints.
@@ -60,7 +32,7 @@ impl<'a> AllSeries<'a> {
             let stated_name = newest(series).and_then(ArchiveRecord::database_name);
             for (position, finding) in series.findings.iter().enumerate() {
                 let is_harmless = dumps.explain(finding.code, stated_name, short_name(&series.name));
-                if is_harmless || !is_alarming_in_series(finding, &options.lowered) {
+                if is_harmless || !is_alarming_in_audit(finding, &options.lowered) {
                     series.muted.insert(position);
                 }
             }

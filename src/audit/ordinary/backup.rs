@@ -4,7 +4,7 @@ use jiff::Timestamp;
 use tracing::debug;
 use veritar_core::code::{self, Severity};
 use veritar_core::{Area, Container, FindingKind, base_name_str, escaped_short, parent_path_str};
-use veritar_history::cluster::{AuditedArchive as _, doubts_only_completeness, irregular_end};
+use veritar_history::cluster::{AuditedArchive as _, PartKind, doubts_only_completeness, irregular_end};
 use veritar_history::document::{ArchiveRecord, ChainPosition, Finding, Overall};
 use veritar_history::{BackupSize, BackupTime, SeriesPosition, TimeSource, date_in};
 use veritar_steps::flaws;
@@ -24,7 +24,7 @@ pub(crate) struct Backup {
     pub(crate) record: Option<usize>,
     pub(crate) condition: Condition,
     /// Whether its content and size are compared with those of other backups.
-    pub(super) is_comparable: bool,
+    pub(crate) is_comparable: bool,
     /// The first error from policy in the chain that ends with this backup.
     pub(crate) breach: Option<Breach>,
     /// The kind of the most serious warning about damaged or missing data. The archive can pass all the same.
@@ -40,6 +40,8 @@ pub(crate) struct Backup {
     pub(crate) content_bytes: Option<u64>,
     /// The part of that size that is in caches, logs, sessions and queues.
     volatile_bytes: Option<u64>,
+    /// The part of that size that is in the temporary tables of DTR, and never counts.
+    pub(super) temporary_bytes: u64,
     pub(crate) is_incremental: bool,
     /// Whether it is an intact increment without members, which a restore skips.
     pub(super) is_empty_increment: bool,
@@ -98,6 +100,16 @@ impl Problem {
     fn unchecked(reason: &str) -> Self {
         Self { reason: reason.to_owned(), kind: FindingKind::Unchecked, fix: None }
     }
+
+    fn other_content(part: PartKind) -> Self {
+        let fix = "Check what the backup job archives, and run it again. If the file belongs to another job, rename it \
+            or add `--exclude-path`.";
+        Self {
+            reason: format!("it is not recognised as a backup of the part `{}`", part.title()),
+            kind: FindingKind::Incomplete,
+            fix: Some(fix.to_owned()),
+        }
+    }
 }
 
 impl Condition {
@@ -154,6 +166,12 @@ impl Condition {
     }
 }
 
+/// Whether an archive is known to have something else than this part of a cluster.
+fn has_other_content(record: &ArchiveRecord, part: PartKind) -> bool {
+    let is_recognised = record.rules.iter().any(|rules| PartKind::of_product(&rules.product).is_some());
+    record.part() != Some(part) && (is_recognised || record.is_comparable())
+}
+
 /// Returns `None` unless the archive was read completely, and all its errors are about the content of members.
 fn bad_members(record: &ArchiveRecord) -> Option<Vec<String>> {
     // Only a complete read gives a census, and with it this figure.
@@ -187,17 +205,24 @@ fn doubt(record: &ArchiveRecord, extent: Extent) -> Option<FindingKind> {
 }
 
 impl Backup {
-    fn new(member: &Member<'_>, extent: Extent, is_unread: bool) -> Self {
-        let file = member.file;
+    fn new(member: &Member<'_>, extent: Extent, group: &Group<'_>) -> Self {
+        let (file, is_unread) = (member.file, group.is_unread);
         let (path, record) = (file.path(), file.record());
-        let condition = match is_unread && record.is_none() {
-            true => Condition::Unchecked(Problem::unchecked("veritar cannot read its format")),
-            false if extent == Extent::Incremental && record.is_some_and(has_only_directories) => Condition::Intact,
-            false if record.is_some_and(is_empty_increment) => Condition::Intact,
-            false => Condition::of(file),
+        let lacking_part = group.part.filter(|part| record.is_some_and(|record| has_other_content(record, *part)));
+        let condition = match lacking_part {
+            Some(part) => Condition::Failed(Problem::other_content(part)),
+            None if is_unread && record.is_none() => {
+                Condition::Unchecked(Problem::unchecked("veritar cannot read its format"))
+            }
+            None if extent == Extent::Incremental && record.is_some_and(has_only_directories) => Condition::Intact,
+            None if group.part.is_none() && record.is_some_and(is_empty_increment) => Condition::Intact,
+            None => Condition::of(file),
         };
-        let is_comparable = condition == Condition::Intact
-            || (!is_unread && !file.is_rejected() && record.is_some_and(ArchiveRecord::is_comparable));
+        let is_readable = !is_unread && !file.is_rejected() && lacking_part.is_none();
+        let is_comparable =
+            condition == Condition::Intact || (is_readable && record.is_some_and(ArchiveRecord::is_comparable));
+        // The members of a registry have the times of pushes, which can be rare.
+        let is_of_registry = matches!(group.part, Some(PartKind::Dtr | PartKind::Images));
         let (index, bytes) = match file {
             File::Verified(index, record) => (Some(index), record.bytes),
             File::Skipped(file) => (None, file.bytes),
@@ -212,6 +237,7 @@ impl Backup {
             is_comparable,
             content_bytes: is_comparable.then_some(content_bytes),
             volatile_bytes: facts.volatile_bytes,
+            temporary_bytes: 0,
             condition,
             breach: None,
             doubt: record.and_then(|record| doubt(record, extent)),
@@ -233,7 +259,7 @@ impl Backup {
             skips_increments: false,
             labelled_base: None,
             chain,
-            newest_member: record.and_then(|record| record.newest_member),
+            newest_member: record.and_then(|record| record.newest_member).filter(|_| !is_of_registry),
         }
     }
 
@@ -254,7 +280,7 @@ impl Backup {
     }
 
     pub(crate) fn size(&self) -> Option<BackupSize> {
-        Some(BackupSize::new(self.content_bytes?, self.volatile_bytes))
+        Some(BackupSize::new(self.content_bytes?.saturating_sub(self.temporary_bytes), self.volatile_bytes))
     }
 
     pub(crate) fn start(&self) -> Option<Timestamp> {
@@ -329,7 +355,9 @@ fn are_copies(one: &Member<'_>, other: &Member<'_>) -> bool {
 pub(crate) fn oldest_first(group: &Group<'_>, options: &AuditOptions) -> Vec<Backup> {
     // A job that is still running has not failed. It only counts if the series has no finished backup.
     let is_finished = |member: &&Member<'_>| !member.file.is_being_written(options.restore_time);
-    let members = || group.members.iter().filter(|member| !member.had_name_in(&options.series.ignored));
+    // A cluster decides by itself what becomes of an ignored series.
+    let is_ignored = |member: &Member<'_>| group.part.is_none() && member.had_name_in(&options.series.ignored);
+    let members = || group.members.iter().filter(|member| !is_ignored(member));
     let has_finished = members().any(|member| is_finished(&member));
     let counted: Vec<&Member<'_>> = members().filter(|member| is_finished(member) || !has_finished).collect();
 
@@ -339,7 +367,7 @@ pub(crate) fn oldest_first(group: &Group<'_>, options: &AuditOptions) -> Vec<Bac
         backups.push(Backup {
             is_copy: counted.get(position + 1).is_some_and(|next| are_copies(member, next)),
             labelled_base: levels::labelled_base(member, &counted[..position]).map(str::to_owned),
-            ..Backup::new(member, extent, group.is_unread)
+            ..Backup::new(member, extent, group)
         });
     }
     // The size of duplicity's volumes cannot be compared with that of the files in them.

@@ -3,22 +3,19 @@
 //! A `ucp-2026-12-01.tar.gz` that holds the wrong directory is intact, recent and of the usual size. It must still not
 //! count as ready, because UCP cannot be restored from it.
 
-use std::cmp::Ordering;
-
 use jiff::Timestamp;
 use veritar_core::{base_name_str, parent_path_str};
 use veritar_history::cluster::{AuditedArchive as _, PartKind};
 use veritar_history::directory_words;
 
 use super::grouping::{File, Group, Member};
-use crate::cluster::Misfit;
 
 /// The number of components at the end of a path that can name a product, as in `dtr/2026/12/21/images.tar`.
 const NEAREST_COMPONENTS: usize = 5;
 
 /// The reason to believe that a series backs up a part of a cluster.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
-pub(super) enum ClusterSign {
+pub(crate) enum ClusterSign {
     /// A name has a word such as `ucp` or `images`, which may also mean something else.
     Name(PartKind),
     /// An archive matches the rules of the part, or a receipt names its product.
@@ -60,29 +57,9 @@ pub(super) fn is_convincing(group: &Group<'_>, sign: ClusterSign) -> bool {
         || group.members.iter().any(|member| names_product(member.file.path()))
 }
 
-/// Returns the finished files of a series that are no backups of its part, oldest first. Of those that follow its last
-/// backup of that part, only the newest is returned.
-pub(super) fn misfits<'a>(group: &Group<'a>, now: Timestamp) -> Vec<Misfit<'a>> {
-    let finished: Vec<&Member<'a>> = group.members.iter().filter(|member| is_finished(member.file, now)).collect();
-    let only_part = only_part(&finished);
-    let fits = |member: &Member<'_>| part(member.file).is_some_and(|part| only_part.is_none_or(|only| part == only));
-    let Some(last_fit) = finished.iter().rfind(|member| fits(member)) else { return Vec::new() };
-    let Some(last_backup) = last_fit.file.index() else { return Vec::new() };
-
-    let describe = |(position, member): (usize, &&Member<'a>)| {
-        let (path, start) = (member.file.path(), start(member));
-        let order = start.cmp(&self::start(last_fit));
-        let is_reported = match order {
-            Ordering::Greater => position + 1 == finished.len(),
-            Ordering::Equal | Ordering::Less => member.file.record().is_some(),
-        };
-        (is_reported && !fits(member)).then_some(Misfit { path, start, last_backup, order })
-    };
-    finished.iter().enumerate().filter_map(describe).collect()
-}
-
 /// Returns the part that the names of a series promise, unless its job has alternated between several parts.
-fn only_part(members: &[&Member<'_>]) -> Option<PartKind> {
+pub(super) fn promised_part(group: &Group<'_>, now: Timestamp) -> Option<PartKind> {
+    let members: Vec<&Member<'_>> = group.members.iter().filter(|member| is_finished(member.file, now)).collect();
     let last_as_named = members
         .iter()
         .rposition(|member| part(member.file).is_some_and(|part| named_part(member.file) == Some(part)))?;
@@ -101,8 +78,4 @@ fn part(file: File<'_>) -> Option<PartKind> {
 /// Whether a file exists, and neither its backup job nor its verification is still running.
 fn is_finished(file: File<'_>, now: Timestamp) -> bool {
     !file.is_being_written(now) && file.record().is_none_or(|record| !record.is_deleted && record.unverified.is_none())
-}
-
-fn start(member: &Member<'_>) -> Option<Timestamp> {
-    Some(member.dated.time.as_ref()?.start)
 }

@@ -8,9 +8,11 @@ use std::hash::{BuildHasher as _, BuildHasherDefault, DefaultHasher, Hash};
 use jiff::{SignedDuration, Timestamp};
 use veritar_core::{Finding, Location, code, escaped_short, parent_path_str};
 use veritar_history::ItemKind;
+use veritar_history::cluster::PartKind;
 use veritar_history::document::ArchiveRecord;
 
 use super::backup::Backup;
+use super::checks::PartContext;
 use crate::acceptance::Acceptances;
 use crate::losses::Censuses;
 
@@ -36,15 +38,19 @@ enum Aspect {
     Files,
     /// The tables of the database at this path.
     Tables(String),
+    /// The images that one half of a registry has or lists. Its other data changes without a push.
+    Images,
 }
 
 /// Returns a warning if the files, or a database, have frozen.
 pub(super) fn check(
     backups: &[Backup],
+    part: Option<PartContext<'_>>,
     records: &[ArchiveRecord],
     censuses: Censuses<'_>,
     accepted: &Acceptances<'_>,
 ) -> Option<Finding> {
+    let registry = part.filter(|part| matches!(part.kind, PartKind::Dtr | PartKind::Images));
     let intact = backups.iter().rev().filter(|backup| backup.is_comparable);
     let mut runs: Vec<(Timestamp, &Backup)> = intact.filter_map(|backup| Some((backup.start()?, backup))).collect();
     runs.dedup_by(|(earlier, _), (later, _)| later.duration_since(*earlier) < MIN_INTERVAL);
@@ -58,7 +64,10 @@ pub(super) fn check(
         histories.insert(Aspect::Files, states_of_chain(&runs, records));
     } else {
         for (age, (_, backup)) in runs.iter().enumerate() {
-            for (aspect, state) in states(backup.record?, records, censuses) {
+            let index = backup.record?;
+            let states =
+                if registry.is_some() { images(records.get(index)?) } else { states(index, records, censuses) };
+            for (aspect, state) in states {
                 histories.entry(aspect).or_default().push(state);
             }
             let is_open = |states: &Vec<u64>| states.len() > age || states.len() > FROZEN_RUNS;
@@ -73,7 +82,14 @@ pub(super) fn check(
     let time = |age: usize| runs.get(age).map(|(time, _)| *time);
     let mut frozen = histories.iter().filter_map(|(aspect, states)| Some((aspect, frozen_since(states)?)));
     let (aspect, last_change) = frozen.find(|(_, age)| !accepted.covers_change(event, time(age + 1), time(*age)))?;
+    // Nobody may have pushed an image, so only the other half can show that a half of a registry is behind.
+    let unchanged = time(last_change)?..time(0)?;
+    if registry.is_some_and(|registry| !(registry.has_gained_images)(unchanged)) {
+        return None;
+    }
+
     let subject = match aspect {
+        Aspect::Images => "the list of images".to_owned(),
         Aspect::Tables(name) if !name.is_empty() => format!("the database {}", escaped_short(name.as_bytes())),
         _ => "the data".to_owned(),
     };
@@ -109,6 +125,14 @@ fn states(index: usize, records: &[ArchiveRecord], censuses: Censuses<'_>) -> BT
         }
     }
     states
+}
+
+/// Returns the state of the images in a backup of a registry.
+fn images(record: &ArchiveRecord) -> BTreeMap<Aspect, u64> {
+    let Some(blobs) = &record.blobs else { return BTreeMap::new() };
+    // The order of the blobs is that of the archive, which can change from run to run.
+    let state = blobs.of_images().fold(0, |state: u64, blob| state.wrapping_add(hash(blob.sha256)));
+    BTreeMap::from([(Aspect::Images, state)])
 }
 
 /// Returns the state of the files for each of `runs`. It only changes with an increment that has new files.

@@ -8,10 +8,11 @@ use std::collections::{BTreeMap, BTreeSet};
 use jiff::{SignedDuration, Timestamp};
 use tracing::debug;
 use veritar_core::base_name_str;
+use veritar_history::cluster::PartKind;
 use veritar_history::document::ArchiveRecord;
 use veritar_history::{
-    BackupFile, DatedBackup, Grouping, SeriesTable, final_path, had_series_name, intended_path, name_before_rejection,
-    short_name,
+    BackupFile, BackupTime, DatedBackup, Grouping, ItemChoices, SeriesTable, final_path, had_series_name,
+    intended_path, name_before_rejection, short_name,
 };
 
 use super::failed_files::{NameKind, StoredArchive, replaced_archives};
@@ -29,26 +30,26 @@ const WRITING_TIME: SignedDuration = SignedDuration::from_mins(10);
 
 /// A file that may belong to a series.
 #[derive(Clone, Copy)]
-pub(super) enum File<'a> {
+pub(crate) enum File<'a> {
     /// An archive, with the index of its record.
     Verified(usize, &'a ArchiveRecord),
     Skipped(&'a SkippedFile),
 }
 
 impl<'a> File<'a> {
-    pub(super) fn path(self) -> &'a str {
+    pub(crate) fn path(self) -> &'a str {
         match self {
             Self::Verified(_, record) => &record.source,
             Self::Skipped(file) => &file.path,
         }
     }
 
-    pub(super) fn record(self) -> Option<&'a ArchiveRecord> {
+    pub(crate) fn record(self) -> Option<&'a ArchiveRecord> {
         if let Self::Verified(_, record) = self { Some(record) } else { None }
     }
 
     /// Returns the index of the record.
-    pub(super) fn index(self) -> Option<usize> {
+    pub(crate) fn index(self) -> Option<usize> {
         if let Self::Verified(index, _) = self { Some(index) } else { None }
     }
 
@@ -60,7 +61,7 @@ impl<'a> File<'a> {
     }
 
     /// Whether this is the temporary file of a job that may still be running.
-    pub(super) fn is_being_written(self, now: Timestamp) -> bool {
+    pub(crate) fn is_being_written(self, now: Timestamp) -> bool {
         let may_be_open = self.modified().is_some_and(|modified| now.duration_since(modified).abs() < WRITING_TIME);
         may_be_open && final_path(self.path()).is_some()
     }
@@ -69,7 +70,7 @@ impl<'a> File<'a> {
         name_before_rejection(self.path()).is_some()
     }
 
-    pub(super) fn describe(self) -> BackupFile<'a> {
+    pub(crate) fn describe(self) -> BackupFile<'a> {
         let by_name = BackupFile { path: self.path(), modified: self.modified(), ..BackupFile::default() };
         self.record().map_or(by_name, BackupFile::from)
     }
@@ -77,36 +78,51 @@ impl<'a> File<'a> {
 
 /// A file in its series.
 #[derive(Clone)]
-pub(super) struct Member<'a> {
-    pub(super) file: File<'a>,
-    pub(super) dated: DatedBackup,
+pub(crate) struct Member<'a> {
+    pub(crate) file: File<'a>,
+    pub(crate) dated: DatedBackup,
 }
 
 /// The files of one series, oldest first.
 #[derive(Clone, Default)]
-pub(super) struct Group<'a> {
+pub(crate) struct Group<'a> {
     /// The name that reports show. It is unique within an audit.
-    pub(super) name: String,
+    pub(crate) name: String,
     /// See [`Series::label`](super::Series::label).
     pub(super) label: String,
-    pub(super) members: Vec<Member<'a>>,
+    pub(crate) members: Vec<Member<'a>>,
     /// Whether a receipt or the user has named the series.
     pub(super) is_declared: bool,
-    pub(super) table: Option<&'a SeriesTable>,
+    pub(crate) table: Option<&'a SeriesTable>,
     /// The other names of the files, for each series that would be inferred from them.
-    pub(super) inferred_names: Vec<BTreeSet<String>>,
-    pub(super) has_times_of_copy: bool,
+    pub(crate) inferred_names: Vec<BTreeSet<String>>,
+    pub(crate) has_times_of_copy: bool,
     /// Whether all files are of a format that veritar cannot read.
     pub(super) is_unread: bool,
     /// The name of the whole series, if these are only the backups of one of its jobs or databases.
     pub(super) whole_name: Option<String>,
     /// Whether `--max-age` does not apply, because another job has a newer backup of the same data.
-    pub(super) follows_own_schedule: bool,
+    pub(crate) follows_own_schedule: bool,
     /// The paths that only their content has added to the series.
     pub(super) joined_paths: BTreeSet<&'a str>,
+    /// The part of a cluster that the series is checked as.
+    pub(crate) part: Option<PartKind>,
 }
 
 impl<'a> Group<'a> {
+    /// Returns a series with the same names and statements, but other files.
+    pub(super) fn with_members(&self, members: Vec<Member<'a>>) -> Self {
+        Self {
+            name: self.name.clone(),
+            label: self.label.clone(),
+            members,
+            inferred_names: self.inferred_names.clone(),
+            whole_name: self.whole_name.clone(),
+            joined_paths: BTreeSet::new(),
+            ..*self
+        }
+    }
+
     /// Logs why each file is in this series. The name of a database is content, so only the whole series is named.
     pub(super) fn log(&self, grouping: &Grouping) {
         let name = self.series_name();
@@ -123,7 +139,7 @@ impl<'a> Group<'a> {
         }
     }
 
-    pub(super) fn records(&self) -> impl Iterator<Item = (usize, &'a ArchiveRecord)> {
+    pub(crate) fn records(&self) -> impl Iterator<Item = (usize, &'a ArchiveRecord)> {
         self.members.iter().filter_map(|member| match member.file {
             File::Verified(index, record) => Some((index, record)),
             File::Skipped(_) => None,
@@ -135,12 +151,25 @@ impl<'a> Group<'a> {
         self.whole_name.as_ref().unwrap_or(&self.name)
     }
 
+    /// Returns the user's decisions about the items of this series. They can also name its part or its machine.
+    pub(super) fn choices(&self, options: &AuditOptions) -> ItemChoices {
+        let is_name_of_part = |name: &str| {
+            self.part.is_some_and(|part| name == part.as_str() || self.records().any(|(_, own)| own.is_of(name)))
+        };
+        options.items.for_series(|name| self.is_meant_by(name) || is_name_of_part(name))
+    }
+
+    /// Returns the name of the series in the values of `--accept-loss` that findings offer.
+    pub(super) fn name_in_acceptances(&self) -> &str {
+        self.part.map_or(self.series_name(), |part| part.as_str())
+    }
+
     pub(super) fn newest_path(&self) -> &'a str {
         self.members.last().map_or("", |newest| newest.file.describe().path)
     }
 
     /// Whether a name or a receipt states the time of any backup.
-    pub(super) fn is_dated(&self) -> bool {
+    pub(crate) fn is_dated(&self) -> bool {
         let is_in_name = |member: &Member<'_>| member.dated.has_dated_path || member.file.describe().receipt.is_some();
         self.members.iter().any(is_in_name)
     }
@@ -212,8 +241,23 @@ impl<'a> Group<'a> {
 }
 
 impl Member<'_> {
+    /// Returns the earliest time at which the backup can have been made.
+    pub(crate) fn start(&self) -> Option<Timestamp> {
+        self.dated.time.map(|time| time.start)
+    }
+
+    /// Returns the time by which the backups of different series are ordered. Copying can change the times of files in
+    /// any order, but not those of their members.
+    pub(crate) fn estimated_time(&self) -> Option<BackupTime> {
+        Some(self.dated.time?.cautious(self.file.describe().newest_member))
+    }
+
+    pub(crate) fn exists(&self) -> bool {
+        self.file.record().is_none_or(|record| !record.is_deleted)
+    }
+
     /// Returns the latest time at which the backup can have been made.
-    pub(super) fn end(&self) -> Option<Timestamp> {
+    pub(crate) fn end(&self) -> Option<Timestamp> {
         self.dated.time.map(|time| time.end)
     }
 

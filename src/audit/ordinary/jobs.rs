@@ -12,7 +12,7 @@ use super::grouping::{Group, Member};
 const LABEL_DIGITS: usize = 4;
 
 /// Returns one group for each job. The widest job keeps the name of the series.
-pub(super) fn divide(group: Group<'_>) -> Vec<Group<'_>> {
+pub(super) fn divide(mut group: Group<'_>) -> Vec<Group<'_>> {
     // An increment can build on the backup of another job.
     let has_increments = group.records().any(|(_, record)| {
         let chain = record.receipt.as_ref().and_then(|receipt| receipt.chain.as_ref());
@@ -28,7 +28,7 @@ pub(super) fn divide(group: Group<'_>) -> Vec<Group<'_>> {
 
     let mut members_by_job = BTreeMap::<SeriesJob, Vec<Member<'_>>>::new();
     let mut has_passed_oldest = false;
-    for mut member in group.members {
+    for mut member in std::mem::take(&mut group.members) {
         // The numbers of the series also count the runs of the other jobs, which would look like deleted archives.
         member.dated.sequence = member.file.record().and_then(|record| record.receipt.as_ref()?.job_run.clone());
         let job = job_of(&member).cloned();
@@ -49,17 +49,11 @@ pub(super) fn divide(group: Group<'_>) -> Vec<Group<'_>> {
             omissions => (format!("{} (without {omissions})", group.name), format!("{}-{digits}", group.label)),
         };
         groups.push(Group {
-            joined_paths: Default::default(),
             name,
             label,
-            members,
-            is_declared: group.is_declared,
-            table: group.table,
-            inferred_names: group.inferred_names.clone(),
-            has_times_of_copy: group.has_times_of_copy,
-            is_unread: group.is_unread,
             whole_name: Some(group.name.clone()),
             follows_own_schedule: job != newest,
+            ..group.with_members(members)
         });
     }
     groups

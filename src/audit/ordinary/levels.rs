@@ -79,6 +79,10 @@ impl<'a> Content<'a> {
 
 /// Returns the extent of each of the `members` of `group`, which are sorted oldest first.
 pub(super) fn extents(group: &Group<'_>, members: &[&Member<'_>], options: &AuditOptions) -> Vec<Extent> {
+    // A part of a cluster is always restored from one archive.
+    if group.part.is_some() {
+        return vec![Extent::Full; members.len()];
+    }
     let has_levels = members.array_windows().any(|[one, next]| one.dated.level != next.dated.level);
     let is_declared_incremental = group.matches_any(&options.series.incremental);
     let is_declared_full = group.matches_any(&options.series.full);

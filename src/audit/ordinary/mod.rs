@@ -1,4 +1,5 @@
-//! Audits the series of backups that belong to no cluster, such as the nightly tars of a directory.
+//! Checks series of backups, such as the nightly tars of a directory. A cluster takes the series of its parts from
+//! `parts`, and has them checked here too.
 //!
 //! ```text
 //! records ──► grouping ──► joins ──► jobs ──► copies, cluster_signs ──► backup ──► checks ──► across, runs
@@ -30,6 +31,7 @@ mod lost_files;
 mod last_resort;
 mod mounts;
 mod newest;
+mod parts;
 mod runs;
 mod series_details;
 mod steps;
@@ -51,22 +53,25 @@ use jiff::{SignedDuration, Timestamp};
 use tracing::{Level, debug};
 use veritar_core::Finding;
 use veritar_core::code::{self, Severity};
-use veritar_history::cluster::AuditedArchive as _;
+use veritar_history::cluster::{AuditedArchive as _, PartKind};
 use veritar_history::document::{ArchiveRecord, Overall};
 use veritar_history::{AgeLimit, Loss, SeriesTable, date_in};
 
 use crate::alarms::warns_of_loss;
-use crate::cluster::Misfit;
 use crate::details::Details;
 use crate::losses::{Censuses, HiddenLoss};
 use crate::observations::Observations;
 use crate::options::AuditOptions;
 use crate::readiness::Readiness;
+use checks::Role;
 use cluster_signs::ClusterSign;
-use grouping::Group;
 
 pub(crate) use backup::{Backup, Condition};
+pub(crate) use checks::{PartContext, how_to_ignore, is_in_future};
 pub(crate) use contents::SeriesContents;
+pub(crate) use grouping::{Group, Member};
+pub(crate) use parts::Job;
+pub(crate) use runs::{MAX_RUN_DURATION, report_incomplete};
 
 /// The part of an audit that is about series.
 #[derive(Debug, Default)]
@@ -174,13 +179,17 @@ pub struct Series {
     pub(crate) backups: Vec<Backup>,
     /// The positions in `backups` of the archives to restore. There are several if the last one is incremental.
     pub(crate) to_restore: Vec<usize>,
+    /// The part of a cluster that the series was checked as.
+    part: Option<PartKind>,
+    /// The record indexes of that part's archives that a restore should avoid, even if they pass.
+    pub(crate) doubtful: BTreeSet<usize>,
     /// Whether the archives should be those of a cluster, which the steps for ordinary files would not restore.
     is_of_cluster: bool,
     /// The series that is restored in place of this one, because both are of the same etcd cluster.
     restored_with: Option<String>,
     /// The items of earlier backups that the newest intact one lacks.
     pub(crate) losses: Vec<Loss>,
-    hidden_losses: Vec<HiddenLoss>,
+    pub(crate) hidden_losses: Vec<HiddenLoss>,
     pub(crate) contents: Option<SeriesContents>,
     /// The usual number of days between two backups, if they follow a schedule.
     pub(crate) interval_days: Option<i64>,
@@ -208,6 +217,8 @@ impl Series {
             label: String::new(),
             backups: Vec::new(),
             to_restore: Vec::new(),
+            part: None,
+            doubtful: BTreeSet::new(),
             is_of_cluster: false,
             restored_with: None,
             losses: Vec::new(),
@@ -356,9 +367,14 @@ impl<'a> AllSeries<'a> {
         continued.flat_map(Group::records).filter(|(_, record)| record.is_cold).map(|(index, _)| index).collect()
     }
 
-    pub(crate) fn misfits(&self) -> Vec<Misfit<'a>> {
-        let audited = self.groups.iter().map(|(group, _)| group).filter(|group| self.why_left_out(group).is_none());
-        audited.flat_map(|group| cluster_signs::misfits(group, self.options.restore_time)).collect()
+    /// Checks one job of a cluster's part.
+    pub(crate) fn check_part(
+        &self,
+        group: &Group<'_>,
+        context: PartContext<'_>,
+        details: &dyn Details,
+    ) -> Option<Series> {
+        checks::check_series(group, Role::Part(context), self.records, self.observed, self.options, details)
     }
 
     /// Returns the record indexes of the archives that no cluster uses: those that the user has declared to be
@@ -395,7 +411,7 @@ impl<'a> AllSeries<'a> {
                 audit.guessed_clusters.push(group.name.clone());
             }
             let has_overlap = group.table.is_some_and(|table| self.overlaps.contains_key(&*table.name));
-            if has_overlap || !self.has_own_backups(group, has_cluster && sign.is_some()) {
+            if has_overlap || !self.has_own_backups(group, sign.filter(|_| has_cluster)) {
                 continue;
             }
             let is_alias = group.records().any(|(index, _)| aliases.contains_key(&index));
@@ -407,7 +423,14 @@ impl<'a> AllSeries<'a> {
                     debug!("the series {} is left out: {reason}", group.series_name());
                     audit.left_out.push((group.name.clone(), reason));
                 }
-                None => match checks::check_series(group, *sign, self.records, self.observed, options, details) {
+                None => match checks::check_series(
+                    group,
+                    Role::Ordinary(*sign),
+                    self.records,
+                    self.observed,
+                    options,
+                    details,
+                ) {
                     Some(series) if group.is_unread && series.verdict == Readiness::Ready => {
                         let failures =
                             series.findings.iter().filter(|finding| *finding.code == code::AUDIT_OLDER_DAMAGED);
@@ -497,11 +520,19 @@ impl<'a> AllSeries<'a> {
         record.part().is_some() && !self.not_clusters.contains(&index)
     }
 
-    /// Whether a series has files that the audit of the clusters does not cover. `is_of_cluster` says that the series
-    /// seems to belong to a cluster that was found. That cluster then also stands for its deleted and rejected files.
-    fn has_own_backups(&self, group: &Group<'_>, is_of_cluster: bool) -> bool {
-        let mut own = group.records().filter(|(index, record)| !self.is_in_cluster(*index, record));
-        !is_of_cluster || own.any(|(_, record)| !record.is_deleted && record.unverified.is_none())
+    /// Whether a series has files that the audit of the clusters does not cover. `sign` shows that the series belongs to
+    /// a cluster that was found. That cluster then also stands for its deleted and rejected files.
+    fn has_own_backups(&self, group: &Group<'_>, sign: Option<ClusterSign>) -> bool {
+        let is_in_cluster = |(index, record): &(usize, &ArchiveRecord)| self.is_in_cluster(*index, record);
+        match sign {
+            None => true,
+            // The cluster reports the files with other content as failed backups of the part.
+            Some(ClusterSign::Proof(_)) if group.records().any(|record| is_in_cluster(&record)) => false,
+            Some(_) => {
+                let mut own = group.records().filter(|record| !is_in_cluster(record));
+                own.any(|(_, record)| !record.is_deleted && record.unverified.is_none())
+            }
+        }
     }
 
     fn why_left_out(&self, group: &Group<'_>) -> Option<&'static str> {

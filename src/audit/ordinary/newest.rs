@@ -11,6 +11,7 @@ use veritar_core::{Finding, parent_path_str};
 use veritar_history::TimeSource;
 use veritar_history::document::ArchiveRecord;
 
+use super::checks::Role;
 use super::grouping::{File, Group, Member};
 use super::{AllSeries, Backup, checks};
 
@@ -59,7 +60,7 @@ impl AllSeries<'_> {
                 let is_restored =
                     search.chains[first_chain..].iter().any(|chain| is_link(chain) && chain.findings.is_empty());
                 if !is_restored {
-                    self.add_chain(&Group { members: group.members[..=end].to_vec(), ..group.clone() }, &mut search);
+                    self.add_chain(&group.with_members(group.members[..=end].to_vec()), &mut search);
                 }
             }
         }
@@ -88,7 +89,8 @@ impl AllSeries<'_> {
 
     /// Adds the chain that ends with the last member of `group`.
     fn add_chain(&self, group: &Group<'_>, search: &mut ChainSearch) {
-        let checked = checks::check_series(group, None, self.records, self.observed, self.options, &self.records);
+        let checked =
+            checks::check_series(group, Role::Ordinary(None), self.records, self.observed, self.options, &self.records);
         let Some(series) = checked else { return };
         let links = series.chain_to(series.newest());
         let (Some(first), Some(newest)) = (links.first(), links.last()) else { return };

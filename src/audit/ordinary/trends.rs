@@ -74,16 +74,30 @@ pub(super) fn sizes(backups: &[Backup], is_accepted: AcceptedDrops<'_>) -> Trend
     follow(samples, shrinkage, is_accepted)
 }
 
+/// Follows a number that `count` reads from the intact backups.
+pub(super) fn counts(
+    backups: &[Backup],
+    count: &dyn Fn(&Backup) -> Option<u64>,
+    is_accepted: AcceptedDrops<'_>,
+) -> Trend {
+    let intact = backups.iter().enumerate().filter(|(_, backup)| backup.is_comparable);
+    let samples = intact.filter_map(|(position, backup)| {
+        Some(Sample { position, value: BackupSize::new(count(backup)?, None), time: backup.start() })
+    });
+    follow(samples, shrinkage, is_accepted)
+}
+
 fn shrinkage(size: BackupSize, earlier: &[BackupSize]) -> Option<(u64, u64)> {
     size.change_since(BackupSize::usual(earlier)?).shrinkage()
 }
 
 /// Compares the file size of the first intact full backup with those of the backups before it, whose content is
-/// unknown.
-pub(super) fn file_size_of_first(backups: &[Backup]) -> Option<(usize, Decline)> {
+/// unknown. Only those count for which `is_sample` holds.
+pub(super) fn file_size_of_first(backups: &[Backup], is_sample: &dyn Fn(&Backup) -> bool) -> Option<(usize, Decline)> {
     let full = || backups.iter().enumerate().filter(|(_, backup)| !backup.is_incremental);
     let (position, first) = full().find(|(_, backup)| backup.content_bytes.is_some())?;
-    let earlier: Vec<u64> = full().take_while(|(other, _)| *other < position).map(|(_, backup)| backup.bytes).collect();
+    let earlier = full().take_while(|(other, _)| *other < position).filter(|(_, backup)| is_sample(backup));
+    let earlier: Vec<u64> = earlier.map(|(_, backup)| backup.bytes).collect();
     let decline = Decline {
         value: first.bytes,
         usual: usual_size(&earlier)?,

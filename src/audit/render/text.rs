@@ -80,8 +80,7 @@ pub fn write_audit_with(
 
     match &audit.sets[..] {
         [] => {}
-        sets if options.is_quiet
-            && sets.iter().all(|set| set.verdict == Readiness::Ready && !set.has_alarm(&audit.options)) => {}
+        sets if options.is_quiet && sets.iter().all(|set| set.verdict == Readiness::Ready && !set.has_alarm()) => {}
         [set] => write_only_cluster(out, set, records, options)?,
         _ => write_clusters(out, audit, records, options)?,
     }
@@ -187,7 +186,7 @@ fn write_clusters(
             write_set(out, set, records, &mut explained)?;
         }
         // `write_set` has printed the errors.
-        let mut alarms = set.alarms(&audit.options).filter(|alarm| alarm.severity != Severity::Error);
+        let mut alarms = set.alarms().filter(|alarm| alarm.severity != Severity::Error);
         alarms.try_for_each(|alarm| write_message(out, alarm))?;
     }
 

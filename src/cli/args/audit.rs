@@ -9,6 +9,7 @@ use veritar_audit::{AuditOptions, PartKind, Partition, UserOptions, options_to_r
 use veritar_core::shell_quoted;
 use veritar_history::{SeriesTable, SeriesTables};
 use veritar_io::ArchivePath;
+use veritar_rule::is_vendor_check;
 use veritar_verify::VerifyOptions;
 
 use super::archive_path::path_parser;
@@ -243,6 +244,28 @@ pub(crate) enum PartName {
     Images,
 }
 
+/// Returns the vendor's check that is to replace the built-in rules.
+fn vendor_check(checks: &CheckArgs) -> Option<&String> {
+    if checks.rules.iter().any(|name| name == "auto") {
+        return None;
+    }
+    let mut named = checks.rules.iter().filter(|name| is_vendor_check(name));
+    let first = named.next()?;
+    // Two different checks are a usage error when the rules are loaded.
+    named.all(|other| other == first).then_some(first)
+}
+
+/// Returns the checks for the archives of an audit. A vendor's check would take every archive for its own product, so
+/// the built-in rules take its place, and the audit says that it is not enough.
+pub(crate) fn checks_of_archives(args: &Audit) -> CheckArgs {
+    let mut checks = args.checks.clone();
+    if let Some(check) = vendor_check(&args.checks) {
+        checks.rules.retain(|name| name != check);
+        checks.rules.push("auto".to_owned());
+    }
+    checks
+}
+
 /// Validates the options that decide how the backups are assessed, and converts them.
 pub(crate) fn audit_options(args: &Audit, verifying: &VerifyOptions) -> Result<AuditOptions, CliError> {
     let to_signed = |duration| SignedDuration::try_from(duration).unwrap_or(SignedDuration::MAX);
@@ -257,6 +280,7 @@ pub(crate) fn audit_options(args: &Audit, verifying: &VerifyOptions) -> Result<A
     options.ignored = args.selection.ignore.iter().filter(|id| !id.is_empty()).cloned().collect();
     options.grouping = args.search.groups.grouping();
     options.items = args.items.choices();
+    options.vendor_check = vendor_check(&args.checks).cloned();
     options.series.selected.clone_from(&args.series);
     options.series.wants_drafts = args.print_config;
     options.series.counts_all = args.all_series;

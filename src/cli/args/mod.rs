@@ -245,7 +245,7 @@ impl RunArgs {
 }
 
 /// Options of all commands that verify archives.
-#[derive(Debug, ClapArgs)]
+#[derive(Debug, Clone, ClapArgs)]
 pub(crate) struct CheckArgs {
     /// Apply this rule set or rule file [default: auto]
     ///

@@ -19,7 +19,7 @@ use veritar_report::{
 };
 use veritar_verify::{FoundArchives, UnusedRuleFiles, VerifyOptions};
 
-use crate::cli::args::audit::{Audit as AuditArgs, audit_options};
+use crate::cli::args::audit::{Audit as AuditArgs, audit_options, checks_of_archives};
 use crate::cli::args::inputs::Inputs;
 use crate::cli::args::results::read_settings;
 use crate::cli::args::secrets::restore_options;
@@ -36,7 +36,7 @@ use crate::cli::terminal::output;
 use crate::cli::terminal::signals::Signals;
 
 pub(crate) fn run(args: &AuditArgs, given: &TypedOptions) -> Result<Exit, CliError> {
-    let mut verifying = options::verify_options(&args.checks, &args.reading, args.at.as_deref())?;
+    let mut verifying = options::verify_options(&checks_of_archives(args), &args.reading, args.at.as_deref())?;
     verifying.read.blobs = true;
     let auditing = audit_options(args, &verifying)?;
     // Warnings only count for the verdict of the audit.

@@ -38,6 +38,14 @@ pub struct RegistryBlobs {
     pub optional: Vec<Blob>,
 }
 
+impl RegistryBlobs {
+    /// Returns the blobs that a backup of images has, or that the tags in a backup of metadata need.
+    #[doc(hidden)]
+    pub fn of_images(&self) -> impl Iterator<Item = &Blob> {
+        self.stored.iter().chain(self.images.iter().flat_map(|image| &image.blobs))
+    }
+}
+
 /// An image with a tag.
 #[derive(Debug, Clone, PartialEq, Eq, Deserialize)]
 pub struct TaggedImage {

@@ -103,9 +103,11 @@ impl Schedule {
         !self.gaps.is_empty()
     }
 
-    /// Names the recent days on which a backup was due but is missing.
-    pub fn describe_missed(&self, now: Timestamp) -> Option<String> {
-        let missed = self.missed(now);
+    /// Names the recent days on which a backup was due but is missing. `other_runs` are the times at which other jobs
+    /// have backed up the same data.
+    pub fn describe_missed(&self, now: Timestamp, other_runs: &[Timestamp]) -> Option<String> {
+        let mut missed = self.missed(now);
+        missed.retain(|due| other_runs.iter().all(|run| run.duration_since(*due).abs() > duration(self.days) / 2));
         let day = |time: &Timestamp| time.strftime("%Y-%m-%d").to_string();
         let days: Vec<String> = missed.iter().take(MAX_NAMED_DAYS).map(day).collect();
         let more = missed.len().saturating_sub(MAX_NAMED_DAYS);

@@ -142,7 +142,7 @@ fn a_cluster_is_checked_against_its_schedule() {
             at("good/swarm.tgz")
         ));
         let (exit, report, _) = shell.run("veritar audit b --at 2026-11-21");
-        assert_eq!((exit, report.contains("its schedule allows")), (expected, expected == 1), "{report}");
+        assert_eq!((exit, report.contains("the schedule of the series allows")), (expected, expected == 1), "{report}");
     }
 }
 

@@ -41,8 +41,8 @@ fn a_newer_file_with_other_content_is_a_failed_backup() {
 fn stored_results_do_not_hide_that_the_newest_archive_was_overwritten() {
     let shell = cluster();
     assert_eq!(shell.ok(&format!("cp images {NEWER}; {AUDIT} -q --results results")), "");
-    let report = shell.ok(&format!("tar -czf {NEWER} numbers; {AUDIT} -q --results results"));
-    assert!(report.contains(&format!("[audit/newer-failed] {NEWER}")), "{report}");
+    let report = shell.fails(&format!("tar -czf {NEWER} numbers; {AUDIT} -q --results results"), 1, &[]);
+    assert!(report.contains("[audit/newer-failed] Images: images-2026-11-20T122000Z.tgz"), "{report}");
     assert_eq!(shell.ok(&format!("{AUDIT} -q --exclude-path '*T122000Z.tgz'")), "");
 }
 
@@ -140,9 +140,10 @@ fn a_quiet_audit_of_several_clusters_names_the_cause_of_its_report() {
     shell.ok(&format!("mkdir b/stage; cp '{corpus}/good/swarm-autolock.tgz' b/stage/swarm-2026-11-20.tgz"));
     let audit = format!("{AUDIT} -q --unlock-key-file '{corpus}/unlock-key'");
     assert_eq!(shell.ok(&audit), "");
-    let report = shell.ok(&format!("tar -czf b/stage/swarm-2026-11-21.tgz numbers; {audit}"));
+    let lowered = "--severity audit/newer-failed=warning";
+    let report = shell.ok(&format!("tar -czf b/stage/swarm-2026-11-21.tgz numbers; {audit} {lowered}"));
     assert!(report.starts_with("READY 2 clusters"), "{report}");
-    assert!(report.contains("[audit/newer-failed] b/stage/swarm-2026-11-21.tgz"), "{report}");
+    assert!(report.contains("[audit/newer-failed] Swarm: swarm-2026-11-21.tgz"), "{report}");
 }
 
 const PLAIN: &str = "dtr-2026-11-20T111500Z.tar";

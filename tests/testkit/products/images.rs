@@ -71,7 +71,7 @@ fn blob(content: Vec<u8>, media_type: &'static str) -> Blob {
     Blob { hex: digest, content, media_type, id }
 }
 
-pub(super) fn image(repository: &'static str, tag: &'static str, layers: &[&str]) -> Image {
+pub fn image(repository: &'static str, tag: &'static str, layers: &[&str]) -> Image {
     let tar = |name: &&str| Tarball::default().file(name, format!("content of {name}\n").as_bytes()).end();
     let tars: Vec<Vec<u8>> = layers.iter().map(tar).collect();
     let diff_ids: Vec<String> = tars.iter().map(|tar| format!("\"sha256:{}\"", hex(&Sha256::digest(tar)))).collect();

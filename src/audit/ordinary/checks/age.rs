@@ -1,15 +1,22 @@
 //! Checks the age of the newest backup, and reports missed runs.
 
-use jiff::Timestamp;
-use veritar_core::{code, human_duration};
-use veritar_history::{AgeOrigin, SeriesTable, TimeSource};
+use std::ops::Range;
 
-use super::{Backup, Checks, Condition, Recent, explained, finding, how_to_ignore, is_in_future, runs};
+use jiff::Timestamp;
+use jiff::tz::TimeZone;
+use veritar_core::{code, human_duration};
+use veritar_history::{AgeLimit, AgeOrigin, SeriesTable, TimeSource, date_in};
+
+use super::{Backup, Checks, Condition, Recent, explained, finding, is_in_future, runs};
 use crate::readiness::MAX_REPEATED;
+use crate::record::DATED_BY_CONTENT;
 
 impl Checks<'_> {
     pub(super) fn check_age(&mut self, newest: &Backup) -> Option<Recent> {
         const DATE_IT: &str = "Put the date into the file names, as in `shop-2026-12-21.tar.gz`.";
+        if self.part.is_some_and(|part| part.is_timeless) {
+            return Some(Recent);
+        }
         let name = newest.name();
         let time_unknown = |message, fix| {
             explained(finding(&code::AUDIT_TIME_UNKNOWN, message), "veritar cannot tell how recent the backup is.", fix)
@@ -21,12 +28,22 @@ impl Checks<'_> {
             if newest.condition != Condition::Intact {
                 return None;
             }
-            return self.refuse(time_unknown(format!("the time at which {name} was made is unknown"), DATE_IT));
+            let unknown = time_unknown(format!("the time at which {name} was made is unknown"), DATE_IT);
+            if self.part.is_some() {
+                self.report_unknown_time(unknown);
+                return None;
+            }
+            return self.refuse(unknown);
         };
         if is_in_future(newest, self.options) {
             let fix =
                 "Check the clocks of this machine and of the machine that made the backup. Then rename the archive.";
-            return self.refuse(time_unknown(format!("{name} is dated in the future"), fix));
+            let in_future = time_unknown(format!("{name} is dated in the future"), fix);
+            if self.part.is_some() {
+                self.report_future_time(in_future, time);
+                return None;
+            }
+            return self.refuse(in_future);
         }
         if self.group.has_times_of_copy {
             let message = format!("{name} may not be the newest backup, because the files have almost the same time");
@@ -45,17 +62,27 @@ impl Checks<'_> {
         };
         let age = human_duration(now.duration_since(time.end).as_secs());
         let mut too_old = finding(&code::AUDIT_TOO_OLD, format!("{subject} is {age} old, but {origin} allows {limit}"));
-        too_old.fix = Some(format!("{} {}", code::AUDIT_TOO_OLD.fix, how_to_ignore(self.name, self.group.table)));
+        if self.is_dated_by_content(newest, time.end) {
+            too_old.message += DATED_BY_CONTENT;
+        }
+        let too_old = self.offer_to_ignore(too_old);
         self.pauses.extend(newest.start().map(|start| (self.findings.len(), start)));
         self.add(too_old).then_some(Recent)
     }
 
+    /// Whether the name of a backup that has ended at `end` seems to contradict its age.
+    fn is_dated_by_content(&self, backup: &Backup, end: Timestamp) -> bool {
+        let dated = self.record(backup).filter(|record| record.made.is_some());
+        dated.and_then(|record| date_in(record.file_name())).is_some_and(|named| named.start > end)
+    }
+
     pub(super) fn report_missed(&mut self) {
         let now = self.options.restore_time;
+        let other_runs = self.part.map(|part| part.other_runs).unwrap_or_default();
         let reuses_names = self.backups.iter().any(|backup| backup.is_replaced) && self.group.inner_runs().is_none();
         let doubt = if reuses_names { ", or it was overwritten before an audit had stored it" } else { "" };
         if !self.group.table.is_some_and(SeriesTable::states_schedule) || self.group.follows_own_schedule {
-            if let Some(message) = self.schedule.and_then(|schedule| schedule.describe_missed(now)) {
+            if let Some(message) = self.schedule.and_then(|schedule| schedule.describe_missed(now, other_runs)) {
                 self.add(finding(&code::AUDIT_MISSED, message + doubt));
             }
             return;
@@ -65,6 +92,7 @@ impl Checks<'_> {
         let event = code::AUDIT_MISSED.id;
         let mut pauses = limit.recent_pauses(&runs(self.group, self.backups), now, &self.options.grouping.zone);
         pauses.retain(|pause| !self.accepted.covers(event, Some(pause.end)));
+        pauses.retain(|pause| !is_bridged(pause, other_runs, &limit, &self.options.grouping.zone));
         for pause in pauses.into_iter().take(MAX_REPEATED) {
             let [start, end] = [pause.start, pause.end].map(|time: Timestamp| time.strftime("%Y-%m-%d %H:%M"));
             let warning =
@@ -73,4 +101,11 @@ impl Checks<'_> {
             self.add(self.accepted.offer(warning, "you know the cause", event, Some(pause.end)));
         }
     }
+}
+
+/// Whether the sorted runs of other jobs divide a pause into pieces that all keep within the `limit`.
+fn is_bridged(pause: &Range<Timestamp>, other_runs: &[Timestamp], limit: &AgeLimit, zone: &TimeZone) -> bool {
+    let inside = other_runs.iter().copied().filter(|run| pause.contains(run));
+    let runs: Vec<Timestamp> = [pause.start].into_iter().chain(inside).chain([pause.end]).collect();
+    runs.array_windows().all(|[earlier, later]| !limit.is_exceeded(*earlier, *later, zone))
 }

@@ -5,8 +5,10 @@
 
 mod age;
 mod older;
+mod part;
 mod policy;
 mod rehearsals;
+mod restore;
 mod size;
 mod stated;
 
@@ -16,10 +18,13 @@ use std::path::Path;
 use jiff::Timestamp;
 use veritar_core::code::{self, Code, Severity};
 use veritar_core::{Finding, Location, base_name_str, counted, escaped_short, shell_quoted};
+use veritar_history::cluster::PartKind;
 use veritar_history::document::ArchiveRecord;
 use veritar_history::{
     AgeLimit, CLOCK_TOLERANCE, ChainLink, MaxAge, Schedule, SeriesPosition, SeriesTable, stable_path,
 };
+
+pub(crate) use part::PartContext;
 
 use super::backup::{self, Backup, Condition};
 use super::chain_gaps::{self, ChainGap};
@@ -28,7 +33,7 @@ use super::grouping::Group;
 use super::series_details::SeriesDetails;
 use super::trends::Trend;
 use super::{Series, contents, frozen, lost_files, mounts};
-use crate::acceptance::Acceptances;
+use crate::acceptance::{ALL_LOSSES, Acceptances};
 use crate::details::Details;
 use crate::losses;
 use crate::observations::Observations;
@@ -51,24 +56,43 @@ struct Ordinary;
 /// Everything that must be known about a series that is ready.
 struct Evidence(Intact, Recent, UsualSize, Ordinary);
 
+/// What a series is checked as.
+#[derive(Clone, Copy)]
+pub(crate) enum Role<'a> {
+    /// It belongs to no cluster, although there may be a sign that it should.
+    Ordinary(Option<ClusterSign>),
+    Part(PartContext<'a>),
+}
+
 /// Checks a series. Returns `None` for a single archive that was deleted.
 pub(super) fn check_series(
     group: &Group<'_>,
-    sign: Option<ClusterSign>,
+    role: Role<'_>,
     records: &[ArchiveRecord],
     observed: &Observations,
     options: &AuditOptions,
     details: &dyn Details,
 ) -> Option<Series> {
+    let (sign, part) = match role {
+        Role::Ordinary(sign) => (sign, None),
+        Role::Part(part) => (None, Some(part)),
+    };
     let options = &*options.for_series(group.table);
-    let backups = backup::oldest_first(group, options);
+    let mut backups = backup::oldest_first(group, options);
+    if group.part == Some(PartKind::Dtr) {
+        part::measure_temporary_tables(&mut backups, &|index| details.census(index));
+    }
     let compared = contents::compared(&backups, records);
     let details = &SeriesDetails::new(details, &compared);
     let censuses = &|index| details.census(index);
     let schedule = Schedule::of(runs(group, &backups), options.restore_time);
-    let mut checks = Checks::new(group, &backups, schedule.as_ref(), records, observed, options);
+    let mut checks = Checks::new(group, part, &backups, schedule.as_ref(), records, observed, options);
 
     let evidence = match backups.iter().enumerate().rfind(|(_, backup)| !backup.is_deleted) {
+        Some((position, _)) if part.is_some() => {
+            checks.check_newest_of_part(position);
+            None
+        }
         Some((position, newest)) if group.is_unread => {
             checks.check_unread(position, newest);
             None
@@ -84,8 +108,10 @@ pub(super) fn check_series(
     let choices = checks.accepted.choices.clone();
     let mut losses = losses::find(&indexes, records, censuses, &choices);
     lost_files::add_essential(&mut losses, &compared, details, &choices);
+    losses.retain(|loss| !checks.is_routine_loss(loss));
     let newest_intact = compared.last().map(|backup| backup.name()).unwrap_or_default();
-    for finding in losses::findings(&losses, &newest_intact, group.series_name(), records) {
+    let series_name = checks.accepted.series;
+    for finding in losses::findings(&losses, &newest_intact, series_name, records) {
         checks.add(finding);
     }
     lost_required.retain(|required| {
@@ -95,23 +121,27 @@ pub(super) fn check_series(
     let to_restore = checks.choose_restore();
     let chain: Vec<&Backup> = to_restore.iter().filter_map(|position| backups.get(*position)).collect();
     if let Some((loss, last)) = mounts::emptied_directory(&chain, records, censuses, &choices).zip(chain.last()) {
-        checks.add(loss.finding(&last.name(), group.series_name()).with_severity(Severity::Error));
+        checks.add(loss.finding(&last.name(), series_name).with_severity(Severity::Error));
     }
-    checks.repeat_run_warnings(&chain, records);
+    if part.is_none() {
+        checks.repeat_run_warnings(&chain, records);
+    }
     checks.suggest_increments();
-    if evidence.is_some() {
-        let findings = [
-            frozen::check(&backups, records, censuses, &checks.accepted),
-            lost_files::ordinary(&compared, details, &losses),
-        ];
-        for finding in findings.into_iter().flatten() {
+    if evidence.is_some() || part.is_some() {
+        let frozen = frozen::check(&backups, part, records, censuses, &checks.accepted);
+        // The products name and remove their own files, such as rows and pieces of a log.
+        let lost_files = if part.is_none() { lost_files::ordinary(&compared, details, &losses) } else { None };
+        for finding in frozen.into_iter().chain(lost_files) {
             checks.add(finding);
         }
     }
 
+    // The cluster has the evidence for a part, because only it knows which archive is used.
+    let needs_evidence = !group.is_unread && part.is_none();
     let by_findings = Readiness::of(&checks.findings, options.fail_on_warning);
     let verdict =
-        if evidence.is_some() || group.is_unread { by_findings } else { by_findings.max(Readiness::Undecided) };
+        if evidence.is_none() && needs_evidence { by_findings.max(Readiness::Undecided) } else { by_findings };
+    let doubtful = if part.is_some() { checks.doubtful_records() } else { BTreeSet::new() };
 
     let is_of_cluster = matches!(sign, Some(ClusterSign::Proof(_)));
     Some(Series {
@@ -127,11 +157,13 @@ pub(super) fn check_series(
         findings: checks.findings,
         pauses: checks.pauses,
         restored_with: None,
-        muted: BTreeSet::new(),
+        muted: checks.routine,
+        doubtful,
+        part: group.part,
         is_being_written: group.members.iter().any(|member| member.file.is_being_written(options.restore_time)),
-        contents: contents::over_time(&compared, &losses, censuses),
+        contents: if part.is_none() { contents::over_time(&compared, &losses, censuses) } else { None },
         losses,
-        hidden_losses: losses::hidden(&indexes, records, censuses, &choices, group.series_name()),
+        hidden_losses: losses::hidden(&indexes, records, censuses, &choices, series_name),
         backups,
     })
 }
@@ -143,14 +175,14 @@ fn runs<'b>(group: &Group<'_>, backups: &'b [Backup]) -> Vec<SeriesPosition<'b>>
     }
 }
 
-pub(super) fn how_to_ignore(series: &str, table: Option<&SeriesTable>) -> String {
+pub(crate) fn how_to_ignore(series: &str, table: Option<&SeriesTable>) -> String {
     match table {
         Some(_) => "If no more backups are expected, set `ignore = true` in its table.".to_owned(),
         None => format!("If no more backups are expected, add `--ignore-series {}`.", shell_quoted(series)),
     }
 }
 
-fn is_in_future(backup: &Backup, options: &AuditOptions) -> bool {
+pub(crate) fn is_in_future(backup: &Backup, options: &AuditOptions) -> bool {
     backup.start().is_some_and(|start| start.duration_since(options.restore_time) > CLOCK_TOLERANCE)
 }
 
@@ -177,6 +209,7 @@ struct Checks<'a> {
     /// All backups, oldest first. Other fields refer to them by position.
     backups: &'a [Backup],
     group: &'a Group<'a>,
+    part: Option<PartContext<'a>>,
     age_limit: Option<AgeLimit>,
     gaps: BTreeMap<usize, ChainGap>,
     schedule: Option<&'a Schedule>,
@@ -184,7 +217,11 @@ struct Checks<'a> {
     options: &'a AuditOptions,
     accepted: Acceptances<'a>,
     sizes: Trend,
+    /// The number of keys in etcd.
+    keys: Trend,
     findings: Vec<Finding>,
+    /// The positions of the findings that are no cause for alarm.
+    routine: BTreeSet<usize>,
     /// See [`Series::pauses`].
     pauses: BTreeMap<usize, Timestamp>,
 }
@@ -192,14 +229,14 @@ struct Checks<'a> {
 impl<'a> Checks<'a> {
     fn new(
         group: &'a Group<'a>,
+        part: Option<PartContext<'a>>,
         backups: &'a [Backup],
         schedule: Option<&'a Schedule>,
         records: &'a [ArchiveRecord],
         observed: &Observations,
         options: &'a AuditOptions,
     ) -> Self {
-        let choices = options.items.for_series(|name| group.is_meant_by(name));
-        let accepted = Acceptances { choices, series: group.series_name() };
+        let accepted = Acceptances { choices: group.choices(options), series: group.name_in_acceptances() };
         let mut gaps = chain_gaps::find(backups, records, observed.has_history, group.table, &options.grouping.zone);
         gaps.retain(|position, gap| {
             gap.event.as_ref().is_none_or(|event| !accepted.covers(event, backups[*position].start()))
@@ -207,6 +244,7 @@ impl<'a> Checks<'a> {
         let checks = Self {
             name: &group.name,
             group,
+            part,
             age_limit: match group.follows_own_schedule {
                 true => {
                     AgeLimit::of(group.table.filter(|table| table.max_age == Some(MaxAge::Unlimited)), None, schedule)
@@ -220,10 +258,13 @@ impl<'a> Checks<'a> {
             options,
             accepted,
             sizes: Trend::default(),
+            keys: Trend::default(),
             findings: Vec::new(),
+            routine: BTreeSet::new(),
             pauses: BTreeMap::new(),
         };
-        Self { sizes: checks.follow_sizes(), ..checks }
+        let keys = checks.follow_keys(&|position| checks.is_accepted(ALL_LOSSES, position));
+        Self { sizes: checks.follow_sizes(), keys, ..checks }
     }
 
     fn record(&self, backup: &Backup) -> Option<&'a ArchiveRecord> {
@@ -232,10 +273,25 @@ impl<'a> Checks<'a> {
 
     /// Adds a finding with the severity that the user has set for it. Returns whether it is less than an error.
     fn add(&mut self, finding: Finding) -> bool {
-        let finding = self.options.severities.apply(finding);
+        let finding = self.options.severities.apply(self.with_own_code(finding));
         let is_accepted = finding.severity < Severity::Error;
         self.findings.push(finding);
         is_accepted
+    }
+
+    /// Adds a warning that a quiet audit does not print.
+    fn add_routine(&mut self, warning: Finding) {
+        self.routine.insert(self.findings.len());
+        self.add(warning);
+    }
+
+    /// Ends the advice of `finding` with the way to retire the series. A cluster does that only for its spares.
+    fn offer_to_ignore(&self, finding: Finding) -> Finding {
+        if self.part.is_some() {
+            return finding;
+        }
+        let fix = format!("{} {}", finding.fix(), how_to_ignore(self.name, self.group.table));
+        Finding { fix: Some(fix), ..finding }
     }
 
     /// Adds an error that the user cannot lower. Returns `None`, because such an error never comes with evidence.
@@ -292,25 +348,29 @@ impl<'a> Checks<'a> {
     }
 
     fn check_condition(&mut self, position: usize, newest: &Backup) -> Option<Intact> {
+        if let Some(failure) = self.describe_failure(position, newest) {
+            return self.refuse(failure);
+        }
+        if let Some(gap) = self.links(position).filter_map(|(link, _)| self.gap_before(link)).last() {
+            self.add(gap.with_severity(Severity::Warning));
+        }
+        Some(Intact)
+    }
+
+    /// Returns the reason why the chain that ends with `newest` cannot be restored.
+    fn describe_failure(&self, position: usize, newest: &Backup) -> Option<Finding> {
         let name = newest.name();
-        let (subject, bad) = match self.chain(position) {
-            Ok(_) => {
-                if let Some(gap) = self.links(position).filter_map(|(link, _)| self.gap_before(link)).last() {
-                    self.add(gap.with_severity(Severity::Warning));
-                }
-                return Some(Intact);
-            }
-            Err(BrokenChain::Gap(position)) => {
-                return self.refuse(self.gap_before(position)?);
-            }
-            Err(BrokenChain::Link(link)) if link.path == newest.path => (name, link),
-            Err(BrokenChain::Link(link)) => (format!("{name} is incremental and needs {}, which", link.name()), link),
-            Err(BrokenChain::NoFullBackup) => return self.refuse(self.no_full_backup(position, newest)),
+        let (subject, bad) = match self.chain(position).err()? {
+            BrokenChain::Gap(position) => return self.gap_before(position),
+            BrokenChain::Link(link) if link.path == newest.path => (name, link),
+            BrokenChain::Link(link) => (format!("{name} is incremental and needs {}, which", link.name()), link),
+            BrokenChain::NoFullBackup => return Some(self.no_full_backup(position, newest)),
         };
         let is_of_duplicity = self.record(bad).is_some_and(|record| record.duplicity().is_some());
-        self.refuse(match &bad.condition {
+        let has_own_advice = bad.record.is_none() || is_of_duplicity || self.part.is_some();
+        Some(match &bad.condition {
             Condition::Failed(problem) => Finding {
-                fix: if bad.record.is_none() || is_of_duplicity { problem.fix.clone() } else { None },
+                fix: if has_own_advice { problem.fix.clone() } else { None },
                 ..finding(&code::AUDIT_NEWEST_FAILED, format!("{subject} does not pass: {}", problem.reason))
             },
             Condition::Unchecked(problem) => Finding {
@@ -391,12 +451,9 @@ impl<'a> Checks<'a> {
         }
         let last = self.backups.last()?;
         let message = format!("all archives are gone; an earlier audit found {} as the newest", last.name());
-        let fix =
-            format!("Find out who has deleted or moved the archives. {}", how_to_ignore(self.name, self.group.table));
-        self.findings.push(
-            explained(finding(&code::AUDIT_MISSED, message), "Nothing is left to restore.", &fix)
-                .with_severity(Severity::Error),
-        );
+        let fix = "Find out who has deleted or moved the archives.";
+        let vanished = explained(finding(&code::AUDIT_MISSED, message), "Nothing is left to restore.", fix);
+        self.findings.push(self.offer_to_ignore(vanished).with_severity(Severity::Error));
         Some(())
     }
 
@@ -506,27 +563,5 @@ impl<'a> Checks<'a> {
             let message = "completeness was not checked, because no rules match this backup".to_owned();
             self.add(finding(&code::AUDIT_COMPLETENESS_UNKNOWN, message));
         }
-    }
-
-    /// Returns the positions of the archives that restore the newest good backup.
-    fn choose_restore(&self) -> Vec<usize> {
-        let is_error = |code| self.options.severities.get(code).is_none_or(|severity| severity == Severity::Error);
-        let mut candidates = Vec::new();
-        for (position, backup) in self.backups.iter().enumerate().rev() {
-            let Ok(full) = self.chain(position) else { continue };
-            let lacks_files = self.may_lack_old_files(full);
-            let has_shrunk = is_error(&code::AUDIT_NEWEST_SHRUNK) && (lacks_files || self.shrinkage(full).is_some());
-            let has_failed = is_error(&code::AUDIT_REHEARSAL_FAILED) && self.has_failed_rehearsal(backup);
-            let is_doubtful = has_shrunk || has_failed || is_in_future(backup, self.options);
-            candidates.push(((is_doubtful, backup.breach.is_some()), position));
-            if !is_doubtful && backup.breach.is_none() {
-                break;
-            }
-        }
-        // After a disaster, any backup is better than none. The findings say what is wrong with it.
-        let best = candidates.into_iter().min_by_key(|(faults, _)| *faults).map(|(_, position)| position);
-        let mut chain: Vec<usize> = best.into_iter().flat_map(|best| self.links(best)).map(|(link, _)| link).collect();
-        chain.reverse();
-        chain
     }
 }

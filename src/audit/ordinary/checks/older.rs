@@ -40,7 +40,7 @@ impl Checks<'_> {
             return Some(decay_warning(record, &problem.reason));
         }
         if !matches!(backup.condition, Condition::Failed(_)) {
-            return None;
+            return self.note_unchecked(backup);
         }
 
         // A second file of the newest run, such as its copy in `weekly`, is not old. A repeated attempt is.

@@ -17,8 +17,8 @@ impl Checks<'_> {
     pub(super) fn apply_policy(&mut self, position: usize, newest: &Backup, record: &ArchiveRecord) {
         // A broken chain has its own error, and does not show which members it would restore.
         let is_complete = self.chain(position).is_ok();
-        if is_complete && let Some(breach) = &newest.breach {
-            self.findings.push(describe_breach(breach, newest));
+        if is_complete {
+            self.findings.extend(newest.describe_breach());
         }
         self.findings.extend(exceeded_age_rules(record, self.options));
 
@@ -68,18 +68,22 @@ fn event_of(warning: &document::Finding) -> String {
     }
 }
 
-fn describe_breach(Breach { path, error }: &Breach, newest: &Backup) -> Finding {
-    let mut subject = newest.name();
-    if *path != newest.path {
-        subject += &format!(" is incremental and needs {}, which", file_name(path));
+impl Backup {
+    /// Returns the error that only the user's rules or severities cause for the chain that ends with this backup.
+    pub(super) fn describe_breach(&self) -> Option<Finding> {
+        let Breach { path, error } = self.breach.as_ref()?;
+        let mut subject = self.name();
+        if *path != self.path {
+            subject += &format!(" is incremental and needs {}, which", file_name(path));
+        }
+        let (code, state) = match error.known_code().on_error {
+            OnError::Fail => (&code::AUDIT_NEWEST_FAILED, "does not pass"),
+            OnError::Inconclusive => (&code::AUDIT_NEWEST_UNCHECKED, "could not be checked"),
+        };
+        let why = Some("The archive is intact, but your rules or settings demand more.".to_owned());
+        let fix = Some(error.help.to_string()).filter(|help| !help.is_empty());
+        Some(Finding { why, fix, ..finding(code, format!("{subject} {state}: {} ({})", error.summary(), error.code)) })
     }
-    let (code, state) = match error.known_code().on_error {
-        OnError::Fail => (&code::AUDIT_NEWEST_FAILED, "does not pass"),
-        OnError::Inconclusive => (&code::AUDIT_NEWEST_UNCHECKED, "could not be checked"),
-    };
-    let why = Some("The archive is intact, but your rules or settings demand more.".to_owned());
-    let fix = Some(error.help.to_string()).filter(|help| !help.is_empty());
-    Finding { why, fix, ..finding(code, format!("{subject} {state}: {} ({})", error.summary(), error.code)) }
 }
 
 fn file_name(path: &str) -> String {

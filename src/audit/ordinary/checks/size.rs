@@ -1,6 +1,7 @@
 //! Compares the size and the compression of the newest backup with those of the earlier ones.
 
-use veritar_core::{Finding, code, human_bytes};
+use veritar_core::{Finding, code, counted, human_bytes};
+use veritar_history::cluster::PartKind;
 use veritar_history::document::ArchiveRecord;
 
 use super::{Backup, Checks, UsualSize, explained, finding};
@@ -9,14 +10,18 @@ use crate::ordinary::trends::{self, Decline, PERCENT, Trend};
 
 impl Checks<'_> {
     pub(super) fn follow_sizes(&self) -> Trend {
-        let is_accepted = |position| self.is_accepted(ALL_LOSSES, position);
+        let is_accepted = |position| self.is_accepted(ALL_LOSSES, position) || self.begins_new_size(position);
         let mut sizes = trends::sizes(self.backups, &is_accepted);
-        sizes.declines.extend(trends::file_size_of_first(self.backups).filter(|(position, _)| !is_accepted(*position)));
+        // Rules recognise the content of a part, so only an encrypted file can be an unrecognised backup of it.
+        let is_sample = |backup: &Backup| {
+            self.part.is_none() || self.record(backup).is_some_and(|record| record.packaging().is_encrypted())
+        };
+        sizes.declines.extend(trends::file_size_of_first(self.backups, &is_sample).filter(|(position, _)| !is_accepted(*position)));
         sizes
     }
 
     /// Whether the user has accepted a change that the backup at `position` is the first to show.
-    fn is_accepted(&self, event: &str, position: usize) -> bool {
+    pub(super) fn is_accepted(&self, event: &str, position: usize) -> bool {
         let is_earlier_sample = |backup: &&Backup| backup.is_comparable || !self.backups[position].is_comparable;
         let previous = self.backups[..position].iter().rfind(is_earlier_sample).and_then(Backup::start);
         // If the accepted backup is gone, only a later backup shows that this one is no new collapse.
@@ -25,7 +30,7 @@ impl Checks<'_> {
     }
 
     /// Returns the decline of a full backup, if it is much smaller than usual.
-    pub(super) fn shrinkage(&self, position: usize) -> Option<Decline> {
+    fn shrinkage(&self, position: usize) -> Option<Decline> {
         if let Some(decline) = self.sizes.declines.get(&position) {
             return Some(*decline);
         }
@@ -45,11 +50,19 @@ impl Checks<'_> {
         let low: Vec<usize> = full.take_while(is_as_small).collect();
         let first_low = low.last().copied().unwrap_or(position);
         let decline = Decline { value, usual, last_usual: first_low.saturating_sub(1), first_low };
-        (!low.iter().any(|position| self.is_accepted(ALL_LOSSES, *position))).then_some(decline)
+        let is_accepted = low.iter().any(|position| self.is_accepted(ALL_LOSSES, *position));
+        let is_explained = self.begins_new_size(first_low) || self.omits_temporary_tables(first_low);
+        (!is_accepted && !is_explained).then_some(decline)
+    }
+
+    /// Whether the full backup at `position` has so little data that a restore should avoid it.
+    pub(super) fn has_lost_data(&self, position: usize) -> bool {
+        let has_shrunk = !self.may_shrink() && self.shrinkage(position).is_some();
+        has_shrunk || self.may_lack_old_files(position) || self.keys.declines.contains_key(&position)
     }
 
     /// Whether `veritar backup` took the archive for a possible increment, and the user has not said what it is.
-    pub(super) fn may_lack_old_files(&self, position: usize) -> bool {
+    fn may_lack_old_files(&self, position: usize) -> bool {
         let backup = &self.backups[position];
         let receipt = self.record(backup).and_then(|record| record.receipt.as_ref());
         backup.has_only_new_files
@@ -65,7 +78,16 @@ impl Checks<'_> {
         let compare =
             |size, usual| format!("{} has {} of data, usually {}", full.name(), human_bytes(size), human_bytes(usual));
         if let Some(Decline { value, usual, first_low, .. }) = self.shrinkage(position) {
+            if self.may_shrink() {
+                self.warn_of_shrinkage(compare(value, usual));
+                return Some(UsualSize);
+            }
             return self.report_shrinkage(finding(&code::AUDIT_NEWEST_SHRUNK, compare(value, usual)), first_low);
+        }
+
+        if let Some(Decline { value, usual, first_low, .. }) = self.keys.declines.get(&position).copied() {
+            let message = format!("{} has {} in etcd, usually {usual}", full.name(), counted(value, "key"));
+            return self.report_shrinkage(finding(&code::AUDIT_NEWEST_SHRUNK, message), first_low);
         }
 
         if self.may_lack_old_files(position) {
@@ -79,7 +101,7 @@ impl Checks<'_> {
             && let Some((size, _)) = larger.size().and_then(|earlier| size.change_since(earlier).shrinkage())
         {
             let message = format!("{} up to {}", compare(size, decline.usual), larger.name());
-            self.add(finding(&code::AUDIT_SHRUNK, message));
+            self.add_routine(finding(&code::AUDIT_SHRUNK, message));
         }
         Some(UsualSize)
     }
@@ -102,6 +124,10 @@ impl Checks<'_> {
     }
 
     pub(super) fn check_compression(&mut self, position: usize, newest: &Backup, record: &ArchiveRecord) {
+        // The log of a Swarm begins as zeros, and fills up with encrypted records.
+        if self.is_part(PartKind::Swarm) {
+            return;
+        }
         let event = code::AUDIT_INCOMPRESSIBLE.id;
         let is_accepted = |position| self.is_accepted(event, position) || self.is_accepted(ALL_LOSSES, position);
         let ratios = trends::ratios(self.backups, record, self.records, &is_accepted);

@@ -1,0 +1,46 @@
+//! Chooses the archives from which a series is restored.
+
+use std::collections::BTreeSet;
+
+use veritar_core::code::{self, Code, Severity};
+
+use super::{Checks, is_in_future};
+
+impl Checks<'_> {
+    /// Returns the positions of the archives that restore the newest good backup.
+    pub(super) fn choose_restore(&self) -> Vec<usize> {
+        let mut candidates = Vec::new();
+        for (position, backup) in self.backups.iter().enumerate().rev() {
+            let Ok(full) = self.chain(position) else { continue };
+            let is_doubtful = self.is_doubtful(position, full);
+            candidates.push(((is_doubtful, backup.breach.is_some()), position));
+            if !is_doubtful && backup.breach.is_none() {
+                break;
+            }
+        }
+        // After a disaster, any backup is better than none. The findings say what is wrong with it.
+        let best = candidates.into_iter().min_by_key(|(faults, _)| *faults).map(|(_, position)| position);
+        let mut chain: Vec<usize> = best.into_iter().flat_map(|best| self.links(best)).map(|(link, _)| link).collect();
+        chain.reverse();
+        chain
+    }
+
+    /// Returns the record indexes of the archives that a restore should avoid, in a series of full backups.
+    pub(super) fn doubtful_records(&self) -> BTreeSet<usize> {
+        let existing = self.backups.iter().enumerate().filter(|(_, backup)| !backup.is_deleted);
+        let doubtful = existing.filter(|(position, _)| self.is_doubtful(*position, *position));
+        doubtful.filter_map(|(_, backup)| backup.record).collect()
+    }
+
+    /// Whether a restore should avoid the backup at `position`, whose chain begins at `full`, even if it is intact.
+    fn is_doubtful(&self, position: usize, full: usize) -> bool {
+        let backup = &self.backups[position];
+        let has_shrunk = self.is_error(&code::AUDIT_NEWEST_SHRUNK) && self.has_lost_data(full);
+        let has_failed = self.is_error(&code::AUDIT_REHEARSAL_FAILED) && self.has_failed_rehearsal(backup);
+        has_shrunk || has_failed || is_in_future(backup, self.options)
+    }
+
+    fn is_error(&self, code: &'static Code) -> bool {
+        self.options.severities.get(self.own_code(code)).is_none_or(|severity| severity == Severity::Error)
+    }
+}

@@ -1,0 +1,6 @@
+//! Audits of clusters with a history of nightly backups.
+
+mod healthy;
+mod law;
+mod mishaps;
+mod site;
