@@ -7,7 +7,7 @@
 //! The state of a Swarm is a Raft log, a sequence of entries that are numbered by their *index* and stored in
 //! write-ahead log (WAL) files. Only *committed* entries, which a majority of the managers has confirmed, take effect.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use sha2::{Digest as _, Sha256};
 use veritar_core::Limits;
@@ -21,6 +21,9 @@ use crate::kind::{ProbeInput, ProbeSettings};
 
 /// The label of networks that the engine makes on every node and does not list.
 const PREDEFINED_LABEL: &[u8] = b"com.docker.swarm.predefined";
+
+/// The label by which engines before 17.05 mark the ingress network.
+const OLD_INGRESS_LABEL: &[u8] = b"com.docker.swarm.internal";
 
 /// A kind of object that an engine lists.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash)]
@@ -133,6 +136,7 @@ pub struct SwarmStore {
     /// Index of the last entry, or of a later snapshot.
     last_index: u64,
     network: SwarmNetwork,
+    ingress_networks: BTreeSet<String>,
 }
 
 impl SwarmStore {
@@ -148,6 +152,7 @@ impl SwarmStore {
             commit: 0,
             last_index: 0,
             network: SwarmNetwork::default(),
+            ingress_networks: BTreeSet::new(),
         })
     }
 
@@ -173,6 +178,9 @@ impl SwarmStore {
         let mut fields = ProtobufFields(store);
         while let Some((field, value)) = fields.next().map_err(damaged)? {
             if let (Some(kind), FieldValue::Bytes(object)) = (SwarmObjectKind::from_snapshot_field(field), value) {
+                if kind == SwarmObjectKind::Network {
+                    self.note_ingress(object).map_err(damaged)?;
+                }
                 let (id, object) = parse_object(kind, object).map_err(damaged)?;
                 if let Some(object) = object {
                     self.objects.insert((kind, id), object);
@@ -210,6 +218,11 @@ impl SwarmStore {
         &self.network
     }
 
+    /// Returns the IDs of the networks that carry the routing mesh, or once did.
+    pub fn ingress_networks(&self) -> &BTreeSet<String> {
+        &self.ingress_networks
+    }
+
     /// Applies all committed changes and returns the objects, except the internal ones that Docker does not list.
     ///
     /// # Errors
@@ -231,6 +244,15 @@ impl SwarmStore {
     fn decrypt(&self, record: Option<MaybeEncrypted>) -> Option<Zeroizing<Vec<u8>>> {
         let record = record?;
         self.keys.iter().find_map(|key| record.decrypt(key))
+    }
+
+    fn note_ingress(&mut self, network: &[u8]) -> Result<(), Malformed> {
+        // Field 7 of the specification is its flag `ingress`.
+        let specification = bytes_field(network, 3)?;
+        if number_field(specification, 7)? != 0 || has_label(bytes_field(specification, 1)?, OLD_INGRESS_LABEL)? {
+            self.ingress_networks.insert(String::from_utf8_lossy(bytes_field(network, 1)?).into_owned());
+        }
+        Ok(())
     }
 
     fn add_entry(&mut self, data: &[u8]) -> Result<(), String> {
@@ -256,6 +278,7 @@ impl SwarmStore {
         while let Some((field, value)) = fields.next().map_err(damaged)? {
             if let (2, FieldValue::Bytes(action)) = (field, value) {
                 changes.extend(parse_action(action).map_err(damaged)?);
+                self.note_ingress(bytes_field(action, 5).map_err(damaged)?).map_err(damaged)?;
                 if let Ok(cluster @ [_, ..]) = bytes_field(action, 6) {
                     self.network = SwarmNetwork::parse(cluster).unwrap_or_default();
                 }
@@ -375,8 +398,9 @@ mod tests {
     #[test]
     fn a_log_must_reach_its_last_committed_entry() {
         for (last_index, is_complete) in [(5, true), (4, false)] {
-            let (keys, objects, changes, network) = Default::default();
-            let store = SwarmStore { keys, objects, changes, network, snapshot_index: 0, commit: 5, last_index };
+            let (keys, objects, changes, network, ingress_networks, snapshot_index) = Default::default();
+            let store =
+                SwarmStore { keys, objects, changes, network, ingress_networks, snapshot_index, commit: 5, last_index };
             assert_eq!(store.finish().is_ok(), is_complete);
         }
     }
