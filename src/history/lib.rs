@@ -46,9 +46,9 @@ mod undated_path;
 pub use backup_time::{BackupTime, TimeSource};
 pub use baseline::{AcceptedLoss, Baseline, ItemChoices, Loss, Sighting};
 pub use census::{
-    Census, CensusTaker, DatabaseSize, EssentialFile, Essentials, FileVersion, HashedPath, Item, ItemKind, Overlap,
-    Profile, ProfileDirectory, ProfileLink, ProfileTaker, Sample, SampledFile, SharedDirectory, TopDirectory,
-    Unreadable, is_volatile_database_path, is_volatile_path, stable_path,
+    Census, CensusTaker, DatabaseSize, EssentialFile, Essentials, FileVersion, HashedPath, Item, ItemKind, ObjectKind,
+    Overlap, Profile, ProfileDirectory, ProfileLink, ProfileTaker, Sample, SampledFile, SharedDirectory, SwarmCounts,
+    TagCounts, TopDirectory, Unreadable, is_volatile_database_path, is_volatile_path, stable_path,
 };
 pub use facts::{
     AgeRule, ChainLink, DuplicityChain, Facts, FileHashes, INTERLOCK_CONFIG, InnerSnapshotArchive,

@@ -66,7 +66,7 @@ impl SeriesRestore<'_> {
         let mut steps = vec![Step { action, ..files::step(self.archives, &directory, self.options) }];
         steps.extend(files::is_inner_chain(self.archives).then(|| join_inner_chain(&directory)));
 
-        let has = |kind| losses.iter().any(|loss| loss.kind == kind);
+        let has = |kind| losses.iter().any(|loss| loss.kind == kind && loss.object.is_none());
         let mut needs = Vec::new();
         if has(ItemKind::Database) || has(ItemKind::Table) {
             needs.push(
@@ -76,6 +76,11 @@ impl SeriesRestore<'_> {
         }
         if has(ItemKind::Table) {
             needs.push("copy only the rows of the lost table from there".to_owned());
+        }
+        if losses.iter().any(|loss| loss.object.is_some()) {
+            needs.push(
+                "restore that backup on spare machines, and copy the lost objects or images from there".to_owned(),
+            );
         }
         let place = if losses.len() == 1 { "its place" } else { "their places" };
         let action = format!("Put {subjects} from {directory} in {place}. Take nothing else, because it is outdated");

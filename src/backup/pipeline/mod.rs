@@ -323,7 +323,7 @@ fn run(
         if let Some(outcome) = &result.outcome {
             let receipt = &mut result.receipt;
             succession::join_job_of_dump(receipt, outcome, series, options);
-            let read_again = &|earlier: &Receipt| succession::read_again(earlier, &[], options, context);
+            let read_again = &|earlier: &Receipt| succession::read_again(earlier, &[], None, options, context);
             let census_use = chain.record_level(receipt, outcome, is_packed, series, directory, read_again);
             if let Some(totals) = outcome.totals {
                 receipt.set_content_bytes(totals.payload_bytes);
@@ -337,6 +337,7 @@ fn run(
                     &series.peers(receipt),
                     census,
                     named_paths,
+                    inspection.unlock_key.as_ref(),
                     options,
                     context,
                 );

@@ -118,7 +118,7 @@ fn read_last_chain(baseline: &mut Baseline, receipts: &[&Receipt], options: &Bac
         unread.truncate(full + 1);
     }
     for earlier in unread.into_iter().rev().take_while(|_| context.check_stop().is_ok()) {
-        let Some(verified) = read_again(earlier, &[], options, context) else { continue };
+        let Some(verified) = read_again(earlier, &[], None, options, context) else { continue };
         let census = verified.facts.census.as_deref();
         // The census of an increment without listings would make its unchanged files look lost.
         if earlier.is_incremental() && verified.facts.listing.is_none() && census.is_some() {
@@ -133,12 +133,13 @@ fn read_last_chain(baseline: &mut Baseline, receipts: &[&Receipt], options: &Bac
 }
 
 /// Completes a baseline that an earlier release has left, by reading the archives of the `earlier` backups. Otherwise,
-/// the loss of a named path or a database that it has not recorded would go unnoticed.
+/// the loss of a named path, a database or an object that it has not recorded would go unnoticed.
 pub(super) fn add_missing_items(
     baseline: &mut Baseline,
     earlier: &[&Receipt],
     census: &Census,
     named_paths: &[Vec<u8>],
+    unlock_key: Option<&Secret>,
     options: &BackupOptions,
     context: &BackupContext,
 ) {
@@ -147,14 +148,15 @@ pub(super) fn add_missing_items(
     };
     let lacks_named_paths = previous.scope.is_none() && baseline.lacks_named_items_of(census);
     let lacks_databases = baseline.may_lack_databases_of(census);
+    let is_incomplete = lacks_named_paths || lacks_databases || baseline.lacks_objects_of(census);
 
     let job_of = |receipt: &Receipt| receipt.job.as_ref().map(|job| job.id.clone());
     let mut complete = Baseline::default();
     for receipt in earlier {
         let is_previous = receipt.archive == previous.archive;
         let is_compared = lacks_databases && !receipt.may_be_incremental() && job_of(receipt) == job_of(previous);
-        let is_needed = is_compared || (is_previous && (lacks_named_paths || lacks_databases));
-        let verified = is_needed.then(|| read_again(receipt, named_paths, options, context)).flatten();
+        let is_needed = is_compared || (is_previous && is_incomplete);
+        let verified = is_needed.then(|| read_again(receipt, named_paths, unlock_key, options, context)).flatten();
         let Some(census) = verified.and_then(|verified| verified.facts.census) else { continue };
         if is_compared {
             let backup =
@@ -168,10 +170,11 @@ pub(super) fn add_missing_items(
     baseline.add_missed_losses(complete);
 }
 
-/// Verifies an earlier archive with the passphrase of this backup.
+/// Verifies an earlier archive with the passphrase and the unlock key of this backup.
 pub(super) fn read_again(
     receipt: &Receipt,
     named_paths: &[Vec<u8>],
+    unlock_key: Option<&Secret>,
     options: &BackupOptions,
     context: &BackupContext,
 ) -> Option<Verification> {
@@ -182,7 +185,8 @@ pub(super) fn read_again(
     let request = Request { named_paths: named_paths.to_vec(), ..survey.into() };
     context.notify(&format!("reading {} to compare its contents", escaped_short(name.as_bytes())));
     let passphrases = options.encoding.encryption.iter().flat_map(|encryption| encryption.passphrases.clone());
-    let mut secrets = KnownSecrets { passphrases: passphrases.collect(), ..KnownSecrets::default() };
+    let unlock_keys = unlock_key.into_iter().cloned().collect();
+    let mut secrets = KnownSecrets { passphrases: passphrases.collect(), unlock_keys, ..KnownSecrets::default() };
     verify_with_facts(archive, request, &options.verify, &mut secrets).ok()
 }
 

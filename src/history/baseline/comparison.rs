@@ -16,7 +16,7 @@ use super::moves::{Move, Moves};
 use super::returns::{Completeness, SupersededLoss};
 use super::sealing::sealed;
 use super::stored_items::{self, StoredItems};
-use super::tracked::{Absence, Tracked, is_remainder};
+use super::tracked::{Absence, Tracked, is_remainder, is_zero};
 use crate::census::{Census, Item, ItemKey, ItemKind, Naming, ancestors, inside};
 
 /// The baseline remembers at most this many items that are not in the latest census, apart from lost databases and
@@ -40,6 +40,9 @@ pub struct Baseline {
     pub since: Timestamp,
     /// The number of backups that were compared.
     backups: u64,
+    /// The number of those in which the objects of a swarm or a registry were counted.
+    #[serde(skip_serializing_if = "is_zero")]
+    backups_with_objects: u64,
     latest: Sighting,
     /// The lost items, the most severe first. Those inside a lost item are left out, unless they are databases.
     #[serde(skip_serializing_if = "Vec::is_empty")]
@@ -50,6 +53,9 @@ pub struct Baseline {
     /// If there are thousands of items, this has all as JSON in gzip and base64, and `items` has only lost ones.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub(super) packed_items: Option<String>,
+    /// The same for the objects of products, which are then not in `packed_items`.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub(super) packed_objects: Option<String>,
     /// The losses whose place other data has taken.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub(super) superseded: Vec<SupersededLoss>,
@@ -119,6 +125,11 @@ impl Baseline {
         census.items.iter().any(|(name, item)| item.naming != Naming::None && !self.knows(name))
     }
 
+    /// Whether `census` has the objects of a product, and those of the earlier backups were never counted.
+    pub fn lacks_objects_of(&self, census: &Census) -> bool {
+        self.backups_with_objects == 0 && !census.objects.is_empty()
+    }
+
     /// Whether an earlier release has left this baseline, and may have recorded only some of the databases.
     pub fn may_lack_databases(&self) -> bool {
         self.had_sampled_databases || self.may_lack_databases_of(&Census::default())
@@ -134,7 +145,7 @@ impl Baseline {
 
     /// Adds the named paths, databases and tables that only another census of the latest backup has.
     pub fn add_missing_items(&mut self, census: &Census) {
-        for (name, item) in census.items.iter().filter(|(_, item)| item.amount() > 0) {
+        for (name, item) in census.items.iter().chain(&census.objects).filter(|(_, item)| item.amount() > 0) {
             let is_data = matches!(item.kind, ItemKind::Database | ItemKind::Table);
             if (is_data || item.naming != Naming::None) && !self.knows(name) {
                 let tracked = self.items.entry(self.stored_name(name).into_owned()).or_default();
@@ -198,7 +209,7 @@ impl Baseline {
         }
         let mut names = BTreeMap::new();
         for salt in self.salts() {
-            names.extend(census.items.keys().chain(census.periods.keys()).map(|name| (sealed(name, salt), name)));
+            names.extend(census.names().map(|name| (sealed(name, salt), name)));
         }
         for loss in self.losses.iter_mut().filter(|loss| loss.is_sealed) {
             if let Some(name) = names.get(&loss.name) {
@@ -212,7 +223,7 @@ impl Baseline {
     pub fn forget_items(&mut self) {
         self.had_sampled_databases = self.may_lack_databases();
         self.items.clear();
-        self.packed_items = None;
+        (self.packed_items, self.packed_objects) = (None, None);
         for joined in &mut self.joined {
             joined.forget_items();
         }
@@ -304,7 +315,7 @@ impl Baseline {
             return Vec::new();
         }
         debug_assert!(self.packed_items.is_none());
-        let census = &*census.with_periods();
+        let census = &*census.with_all_items();
         let is_in_joined = |name: &&String| self.joined.iter().any(|joined| joined.knows(name));
         let taken_over: BTreeSet<&String> = census.items.keys().filter(is_in_joined).collect();
         self.add_to_joined(census, &backup, choices);
@@ -342,6 +353,7 @@ impl Baseline {
             }
         }
         self.backups = self.backups.saturating_add(1);
+        self.backups_with_objects = self.backups_with_objects.saturating_add((!census.objects.is_empty()).into());
         let displaced = self.list_losses();
         self.forget_old_items();
         displaced
@@ -410,12 +422,13 @@ impl Baseline {
                 let is_watched = (is_all_volatile && tracked.item.naming == Naming::None)
                     || is_named
                     || self.is_named_in(name, &choices.watched);
-                let is_loss = tracked.is_expected(self.backups, is_watched);
+                let backups = if tracked.item.object.is_some() { self.backups_with_objects } else { self.backups };
+                let is_loss = tracked.is_expected(backups, is_watched);
                 let new_absence = || Box::new(Absence { since: self.latest.time, is_loss, ..Absence::default() });
                 let absence = tracked.absence.get_or_insert_with(new_absence);
                 absence.backups = absence.backups.saturating_add(1);
-                absence.has_rest =
-                    now.is_some_and(|now| now.amount() > 0 || now.kind != ItemKind::Directory || name.is_empty());
+                let can_be_hollow = |now: &Item| now.kind != ItemKind::Directory && now.object.is_none();
+                absence.has_rest = now.is_some_and(|now| now.amount() > 0 || can_be_hollow(now) || name.is_empty());
                 // A path that was left out for a while is expected again once it is named again.
                 absence.is_loss |= is_named && !absence.is_named && tracked.item.naming == Naming::Path;
                 absence.is_named = is_named;
@@ -501,6 +514,7 @@ impl Baseline {
             name: name.to_owned(),
             is_sealed: self.salt.is_some(),
             kind: tracked.item.kind,
+            object: tracked.item.object,
             is_severe: tracked.is_severe(),
             count: tracked.item.count,
             bytes: tracked.item.bytes,

@@ -9,7 +9,7 @@ use veritar_core::code::{self, Code};
 use veritar_core::{Finding, Location, counted, escaped, human_bytes, shell_quoted};
 
 use super::acceptance::{AcceptedLoss, ItemChoices};
-use crate::census::{Census, HashedPath, ItemKind};
+use crate::census::{Census, HashedPath, ItemKind, ObjectKind, repository_name};
 
 /// One backup of a series.
 #[derive(Debug, Clone, Default, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize, JsonSchema)]
@@ -35,6 +35,9 @@ pub struct Loss {
     pub is_sealed: bool,
     /// What the item is.
     pub kind: ItemKind,
+    /// Present if it is a table of a swarm, or a repository.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub object: Option<ObjectKind>,
     /// Whether it is a database whose loss makes the series not ready.
     #[serde(rename = "severe")]
     pub is_severe: bool,
@@ -83,8 +86,7 @@ impl Loss {
 
     /// Whether the backup with this `census` has the item, with data.
     pub fn is_in(&self, census: &Census) -> bool {
-        let item = census.items.get(&self.name).or(census.periods.get(&self.name));
-        item.is_some_and(|item| item.kind == self.kind && item.amount() > 0)
+        census.item(&self.name).is_some_and(|item| item.kind == self.kind && item.amount() > 0)
     }
 
     /// Whether retention keeps the last copy, however many other items are lost.
@@ -109,6 +111,15 @@ impl Loss {
 
     /// Names the item, as in `the table orders of shop.sql`.
     pub fn subject(&self) -> String {
+        match self.object {
+            Some(rows) if rows.is_of_swarm() => format!("the swarm's table of {}s", rows.unit()),
+            Some(ObjectKind::Tags) if self.is_sealed => format!("one repository with {}", self.amount()),
+            Some(ObjectKind::Tags) => format!("the repository {}", escaped(repository_name(&self.name).as_bytes())),
+            _ => self.subject_by_path(),
+        }
+    }
+
+    fn subject_by_path(&self) -> String {
         let kind = self.kind.as_str();
         match self.name.rsplit_once('/') {
             _ if self.name.is_empty() && self.kind == ItemKind::Directory => "the top directory".to_owned(),
@@ -122,13 +133,15 @@ impl Loss {
     }
 
     fn amount(&self) -> String {
-        self.count.map_or_else(|| human_bytes(self.bytes), |count| counted(count, self.kind.unit()))
+        let unit = self.object.map_or(self.kind.unit(), ObjectKind::unit);
+        self.count.map_or_else(|| human_bytes(self.bytes), |count| counted(count, unit))
     }
 
     /// Returns what has happened to the item, and the preposition that goes with it.
     fn state(&self) -> (&'static str, &'static str) {
         match (self.kind, self.has_rest) {
             _ if self.is_unreadable => ("has an unknown format or key", "in"),
+            (_, false) if self.object.is_some_and(ObjectKind::is_of_swarm) => ("is empty", "in"),
             (ItemKind::Database, true) => ("is empty", "in"),
             (_, true) => ("is almost empty", "in"),
             (ItemKind::Directory | ItemKind::Table | ItemKind::File, false) => ("is missing or empty", "in"),
@@ -162,7 +175,8 @@ impl Loss {
 
     /// Describes the loss in one line that stays the same in later backups, so that it is new only once.
     pub fn warning(&self, series: &str) -> String {
-        let hint = if self.is_sealed { "; `veritar audit` shows the name" } else { "" };
+        let is_name_hidden = self.is_sealed && !self.object.is_some_and(ObjectKind::is_of_swarm);
+        let hint = if is_name_hidden { "; `veritar audit` shows the name" } else { "" };
         format!(
             "{}: {} {}, and was last in {}; if that is intended, run the backup once with `{}`{hint}",
             self.code().id,

@@ -81,6 +81,7 @@ impl<'a> Moves<'a> {
         };
         for (name, item) in &census.items {
             match item.kind {
+                _ if item.object.is_some() => {}
                 ItemKind::Database | ItemKind::Table if item.amount() > 0 => moves.add_data(name, item),
                 _ => moves.grown_directories.extend(moves.destination(name).filter(|directory| {
                     item.amount() > directory.previous_files || item.bytes > directory.previous_bytes
@@ -108,6 +109,10 @@ impl<'a> Moves<'a> {
 
     /// Searches for an item. Its parents must have been searched before.
     pub(super) fn find(&mut self, name: &'a str, gone: &Tracked) -> Option<Move> {
+        // DTR cannot rename a repository, and a new one with as many tags holds other images.
+        if gone.item.object.is_some() {
+            return None;
+        }
         if self.is_repacked(name, gone) {
             return Some(Move::Certain);
         }

@@ -27,10 +27,13 @@ impl Baseline {
         for joined in &mut self.joined {
             joined.pack();
         }
-        if self.items.len() > MAX_PLAIN_ITEMS
-            && let Ok(packed) = compressed(&self.items)
-        {
-            self.packed_items = Some(BASE64_STANDARD.encode(packed));
+        if self.items.len() <= MAX_PLAIN_ITEMS {
+            return;
+        }
+        let (objects, others) = self.items.iter().partition(|(_, tracked)| tracked.is_hidden_object());
+        if let (Ok(packed_objects), Ok(packed_items)) = (packed(&objects), packed(&others)) {
+            self.packed_items = Some(packed_items);
+            self.packed_objects = (!objects.is_empty()).then_some(packed_objects);
             let lost = self.losses.iter().filter_map(|loss| self.items.remove_entry(&loss.name));
             self.items = lost.take(PLAIN_LOSSES).collect();
         }
@@ -42,16 +45,23 @@ impl Baseline {
     /// The packed items are damaged.
     pub fn unpack(&mut self) -> io::Result<()> {
         if let Some(text) = self.packed_items.take() {
-            let packed = BASE64_STANDARD.decode(text).map_err(io::Error::other)?;
-            let json = GzDecoder::new(packed.as_slice()).take(MAX_UNPACKED_BYTES);
-            self.items = serde_json::from_reader(BufReader::new(json))?;
+            self.items = unpacked(&text)?;
+        }
+        if let Some(text) = self.packed_objects.take() {
+            self.items.append(&mut unpacked(&text)?);
         }
         self.joined.iter_mut().try_for_each(Self::unpack)
     }
 }
 
-fn compressed(items: &BTreeMap<String, Tracked>) -> io::Result<Vec<u8>> {
+fn packed(items: &BTreeMap<&String, &Tracked>) -> io::Result<String> {
     let mut out = BufWriter::new(GzEncoder::new(Vec::new(), Compression::default()));
     serde_json::to_writer(&mut out, items)?;
-    out.into_inner()?.finish()
+    Ok(BASE64_STANDARD.encode(out.into_inner()?.finish()?))
+}
+
+fn unpacked(text: &str) -> io::Result<BTreeMap<String, Tracked>> {
+    let compressed = BASE64_STANDARD.decode(text).map_err(io::Error::other)?;
+    let json = GzDecoder::new(compressed.as_slice()).take(MAX_UNPACKED_BYTES);
+    Ok(serde_json::from_reader(BufReader::new(json))?)
 }

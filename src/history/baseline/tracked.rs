@@ -93,7 +93,7 @@ pub(super) fn is_remainder(now: &Item) -> bool {
     now.naming == Naming::Path && now.kind == ItemKind::Directory && now.amount() > MAX_MARKER_FILES && now.bytes > 0
 }
 
-fn is_zero(number: &u64) -> bool {
+pub(super) fn is_zero(number: &u64) -> bool {
     *number == 0
 }
 
@@ -212,6 +212,12 @@ impl Tracked {
 
     pub(super) fn is_lost(&self) -> bool {
         self.absence.as_ref().is_some_and(|absence| absence.is_loss)
+    }
+
+    /// Whether earlier releases must not see the item. They count no objects, and would take each for lost. They do get
+    /// those that are lost, so that they keep their last copies.
+    pub(super) fn is_hidden_object(&self) -> bool {
+        self.item.object.is_some() && !self.is_lost()
     }
 
     /// Whether the latest census neither has the item nor proves its absence.

@@ -101,6 +101,11 @@ impl Gap {
         Self { names, ..Self::default() }
     }
 
+    /// Returns a gap about which nothing is known, and about which the user is warned.
+    pub(super) fn unknown() -> Self {
+        Self { unwatched: 1, ..Self::with_names(GapNames::Unknown) }
+    }
+
     /// Whether `child`, which lies directly in the place of the gap, is known to be left out.
     pub(super) fn has(&self, child: &str) -> bool {
         match &self.names {

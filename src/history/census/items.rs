@@ -11,6 +11,7 @@ use serde::{Deserialize, Serialize};
 
 use super::fingerprint::Fingerprint;
 use super::gaps::{Gap, ItemClass, ItemKey};
+use super::objects::ObjectKind;
 use super::paths::{ancestors, inside};
 use super::period::Period;
 use super::sketch::{Sketch, short_hash};
@@ -30,6 +31,9 @@ pub struct Census {
     /// The directories of years and months, with their dates.
     #[serde(skip_serializing_if = "BTreeMap::is_empty")]
     pub(crate) periods: BTreeMap<String, Item>,
+    /// The tables of a swarm and the repositories of DTR, as far as they could be read.
+    #[serde(skip_serializing_if = "BTreeMap::is_empty")]
+    pub objects: BTreeMap<String, Item>,
     /// The items that were left out, by their class and the path of their parent.
     #[serde(skip_serializing_if = "BTreeMap::is_empty")]
     pub(crate) gaps: BTreeMap<ItemClass, BTreeMap<String, Gap>>,
@@ -62,14 +66,24 @@ pub struct Census {
 impl Census {
     pub(crate) const VERSION: u32 = 1;
 
-    /// Returns the census with its years and months among the items. They are stored apart, because earlier releases
-    /// would report each one that is rotated away.
-    pub(crate) fn with_periods(&self) -> Cow<'_, Self> {
+    /// Returns the census with its years, months and objects among the items. They are stored apart, because earlier
+    /// releases would report each period that is rotated away, and each object that they do not count themselves.
+    pub(crate) fn with_all_items(&self) -> Cow<'_, Self> {
         let mut census = Cow::Borrowed(self);
-        for (name, item) in &self.periods {
+        for (name, item) in self.periods.iter().chain(&self.objects) {
             census.to_mut().items.entry(name.clone()).or_insert(*item);
         }
         census
+    }
+
+    /// Returns the item with this path, even if it is stored apart.
+    pub fn item(&self, name: &str) -> Option<&Item> {
+        self.items.get(name).or_else(|| self.periods.get(name)).or_else(|| self.objects.get(name))
+    }
+
+    /// Returns the paths of all items, including those that are stored apart.
+    pub fn names(&self) -> impl Iterator<Item = &String> {
+        self.items.keys().chain(self.periods.keys()).chain(self.objects.keys())
     }
 
     /// Whether the item `name` is a year or month, and no older one is among the items.
@@ -78,6 +92,11 @@ impl Census {
         let collection = inside(&self.items, period.collection(name).unwrap_or_default());
         let mut periods = collection.filter_map(|(other, item)| Some((other, item.period?)));
         !periods.any(|(other, older)| older.ends_before(period) && older.collection(other) == period.collection(name))
+    }
+
+    /// Whether the archive, or one inside it, only lists some of its files.
+    pub fn is_incremental(&self) -> bool {
+        self.is_incremental
     }
 
     /// Returns the innermost directory that has all files of the backup.
@@ -90,7 +109,7 @@ impl Census {
 
     /// Returns the state of an item of another census. It is empty if the item is absent, and `None` if it is unknown.
     pub fn state_of(&self, name: &str, item: &Item) -> Option<Item> {
-        let own = self.items.get(name).filter(|own| own.kind != ItemKind::Unread).copied();
+        let own = self.items.get(name).or(self.objects.get(name)).filter(|own| own.kind != ItemKind::Unread).copied();
         own.or_else(|| self.proves_absence(name, item, ItemKey::of(name)).then(Item::default))
     }
 
@@ -119,6 +138,9 @@ impl Census {
     pub(crate) fn proves_absence(&self, name: &str, item: &Item, key: ItemKey) -> bool {
         if item.kind != ItemKind::File && self.is_unreadable(name) {
             return true;
+        }
+        if item.object.is_some() && !self.has_registry_around(name) {
+            return false;
         }
         let cut = match item.kind {
             _ if item.naming != Naming::None && self.has_named_paths => self.named_cut,
@@ -199,6 +221,9 @@ pub struct Item {
     /// Present if it is the directory of a year or month.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub(crate) period: Option<Period>,
+    /// Present if it is a table of a swarm, or a repository.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub object: Option<ObjectKind>,
 }
 
 impl Item {

@@ -174,6 +174,7 @@ impl Selections {
         let mut census = Census { version: Census::VERSION, ..Census::default() };
         for (class, mut selection) in self.0 {
             selection.reduce(class, &[]);
+            census.objects.extend(selection.items.extract_if(.., |_, item| item.object.is_some()));
             let items = if class == ItemClass::Periods { &mut census.periods } else { &mut census.items };
             items.append(&mut selection.items);
             census.add_gaps(class, selection.gaps);

@@ -99,6 +99,7 @@ impl TopDirectory {
         if census.common_directory().split_terminator('/').count() > *last {
             self.rename(&mut census.items);
             self.rename(&mut census.periods);
+            self.rename(&mut census.objects);
             for gaps in census.gaps.values_mut() {
                 self.rename(gaps);
             }

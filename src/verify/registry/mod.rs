@@ -2,8 +2,12 @@
 //!
 //! A registry stores a blob either under its digest or under an ID. In the second case, only the metadata records the
 //! digest, so both backups are needed to verify the blob. An audit compares the two lists.
+//!
+//! The metadata also shows how many tags each repository has.
 
 mod members;
 mod tables;
+mod tags;
 
 pub(crate) use members::BlobLister;
+pub(crate) use tags::TagCounter;

@@ -1,13 +1,16 @@
 //! Lists the objects in the Raft log of a swarm, and the repositories of a registry. It keeps only their names.
 
+use std::cell::OnceCell;
 use std::collections::{BTreeMap, BTreeSet};
 use std::io::Read as _;
 
 use veritar_core::{Limits, Secret, SkippedCheck, base_name, escaped_short, parent_path, to_u64, to_usize};
-use veritar_history::{Facts, INTERLOCK_CONFIG};
+use veritar_history::{Census, Facts, INTERLOCK_CONFIG};
 use veritar_io::{Spool, SpooledPiece};
 use veritar_probe::{SwarmNetwork, SwarmObjectKind, SwarmObjects, SwarmStore, UnlockKey, unlock_key_file};
 use zeroize::Zeroizing;
+
+use super::swarm_counts;
 
 /// The files of the log and its key can come in any order, so the log is spooled, up to this size.
 const MAX_HELD_BYTES: usize = 2 << 30;
@@ -20,6 +23,8 @@ const MAX_REPOSITORIES: usize = 1 << 16;
 /// A log is preallocated with zeros. These few are kept, because its last record can end with some.
 const KEPT_ZEROS: usize = 512;
 const KEY_FILE: &[u8] = b"certificates/swarm-node.key";
+const LOG_DIRECTORY: &str = "raft/wal-v3-encrypted/";
+const SNAPSHOT_DIRECTORY: &str = "raft/snap-v3-encrypted/";
 /// Enough for a key file, so that its buffer never moves and leaves no copy behind.
 const KEY_CAPACITY: usize = 4096;
 
@@ -50,6 +55,14 @@ impl UnreadLog {
             Self::Damaged => "its Raft log cannot be read",
         }
     }
+}
+
+/// The state of a swarm at the end of its log.
+struct ReplayedSwarm {
+    objects: SwarmObjects,
+    network: SwarmNetwork,
+    /// The IDs of the networks for the routing mesh.
+    ingress: BTreeSet<String>,
 }
 
 /// A file of the log, or its key.
@@ -87,6 +100,10 @@ pub(super) struct ClusterState {
     held_bytes: usize,
     repositories: BTreeSet<String>,
     pub(super) unlock_keys: Vec<Secret>,
+    /// Whether the archive has the files of any Raft log, even of one that is not held.
+    has_log: bool,
+    /// The result of [`Self::replay`].
+    swarm: OnceCell<Result<Option<ReplayedSwarm>, UnreadLog>>,
 }
 
 impl ClusterState {
@@ -98,7 +115,10 @@ impl ClusterState {
     pub(super) fn begin(&mut self, path: &[u8]) {
         let is_log = (path.ends_with(b".wal") || path.ends_with(b".snap"))
             && base_name(parent_path(parent_path(path))) == b"raft";
-        if is_log || path.ends_with(KEY_FILE) {
+        self.has_log |= is_log;
+        // Other programs, such as Consul, have large logs in `raft/wal`.
+        let is_encrypted_log = is_log && parent_path(path).ends_with(b"-v3-encrypted");
+        if is_encrypted_log || path.ends_with(KEY_FILE) {
             self.held_bytes = self.held_bytes.saturating_add(path.len() + KEY_CAPACITY);
             let file = HeldFile { rest: Vec::with_capacity(KEY_CAPACITY).into(), ..HeldFile::default() };
             (self.current, self.zeros) = (Some((path.to_vec(), file)), 0);
@@ -148,7 +168,8 @@ impl ClusterState {
 
     /// Returns the objects, and the reason why those of a swarm could not be read.
     pub(super) fn finish(self) -> (Vec<ClusterObjects>, Option<&'static str>) {
-        let objects = self.read_swarm().map(|(objects, _)| objects);
+        let unread = self.swarm().err().map(UnreadLog::as_str);
+        let objects = self.swarm.into_inner().and_then(Result::ok).flatten().map(|swarm| swarm.objects);
         let mut kinds = Vec::new();
         for kind in SwarmObjectKind::ALL.into_iter().rev() {
             let of_kind = objects.iter().flatten().filter(|((own, _), _)| *own == kind);
@@ -162,24 +183,37 @@ impl ClusterState {
         }
         kinds.push(ClusterObjects { kind: "repositories".to_owned(), names: self.repositories.into_iter().collect() });
         kinds.retain(|objects| !objects.names.is_empty());
-        (kinds, objects.err().map(UnreadLog::as_str))
+        (kinds, unread)
+    }
+
+    /// Returns a warning if a limit or an error has kept a swarm from being read.
+    pub(super) fn skipped_check(&self) -> Option<SkippedCheck> {
+        match self.swarm().err()? {
+            reason @ (UnreadLog::TooLarge | UnreadLog::TemporaryFile) => {
+                Some(SkippedCheck::new("the objects and the network settings of the swarm", reason.as_str()))
+            }
+            // The rules report a locked or damaged log.
+            UnreadLog::Locked | UnreadLog::Damaged => None,
+        }
+    }
+
+    /// Adds the numbers of objects, if a swarm can be read. An increment may lack the newest files of the log.
+    pub(super) fn add_to_census(&self, census: &mut Census) {
+        if let Ok(Some(swarm)) = self.swarm()
+            && !census.is_incremental()
+        {
+            census.add_swarm(swarm_counts::count(&swarm.objects, &swarm.ingress));
+        }
     }
 
     /// Adds the settings that a restore must apply again, if a swarm can be read.
-    pub(super) fn add_settings(&self, facts: &mut Facts) -> Result<(), SkippedCheck> {
+    pub(super) fn add_settings(&self, facts: &mut Facts) {
         /// Each change of the settings leaves a config behind.
         const MAX_CONFIGS: usize = 8;
         const DEFAULT_PORT: u64 = 4789;
         const DEFAULT_POOL: (&str, u64) = ("10.0.0.0/8", 24);
 
-        let (objects, network) = match self.read_swarm() {
-            Ok((objects, network)) if !objects.is_empty() => (objects, network),
-            Err(reason @ (UnreadLog::TooLarge | UnreadLog::TemporaryFile)) => {
-                return Err(SkippedCheck::new("the network settings of the swarm", reason.as_str()));
-            }
-            // The rules report a locked or damaged log.
-            Ok(_) | Err(UnreadLog::Locked | UnreadLog::Damaged) => return Ok(()),
-        };
+        let Ok(Some(ReplayedSwarm { objects, network, .. })) = self.swarm() else { return };
         let configs =
             objects.iter().filter(|((kind, _), _)| *kind == SwarmObjectKind::Config).map(|(_, config)| config);
         let mut configs: Vec<_> = configs.filter(|config| config.name.starts_with(INTERLOCK_CONFIG)).collect();
@@ -196,18 +230,23 @@ impl ClusterState {
         if ![0, DEFAULT_PORT].contains(&network.port) {
             set("--data-path-port", network.port.to_string());
         }
-        Ok(())
     }
 
-    fn read_swarm(&self) -> Result<(SwarmObjects, SwarmNetwork), UnreadLog> {
+    fn swarm(&self) -> Result<Option<&ReplayedSwarm>, UnreadLog> {
+        self.swarm.get_or_init(|| self.replay()).as_ref().map(Option::as_ref).map_err(|reason| *reason)
+    }
+
+    /// Reads the log. Returns `None` if the archive has no swarm.
+    fn replay(&self) -> Result<Option<ReplayedSwarm>, UnreadLog> {
         if self.is_too_large() {
             return Err(UnreadLog::TooLarge);
         }
-        let key_file = self.files.iter().find_map(|(path, file)| Some((path.strip_suffix(KEY_FILE)?, &file.rest)));
-        if self.files.len() <= 1 {
-            return Ok(Default::default());
+        if !self.has_log {
+            return Ok(None);
         }
-        let Some((root, key_file)) = key_file else { return Ok(Default::default()) };
+        // A copy such as `swarm.old` has a longer path than the directory in use.
+        let key_files = self.files.iter().filter_map(|(path, file)| Some((path.strip_suffix(KEY_FILE)?, &file.rest)));
+        let Some((root, key_file)) = key_files.min_by_key(|(root, _)| root.len()) else { return Ok(None) };
         let keys: Vec<UnlockKey> = self.unlock_keys.iter().filter_map(UnlockKey::parse).collect();
         let unlocked = unlock_key_file(key_file, &keys).map_err(|_| UnreadLog::Locked)?;
         let mut store =
@@ -217,7 +256,7 @@ impl ClusterState {
             let directory = [root, directory.as_bytes()].concat();
             self.files.iter().filter(move |(path, _)| path.starts_with(&directory)).map(|(_, content)| content)
         };
-        if let Some(newest) = files_in("raft/snap-v3-encrypted/").next_back() {
+        if let Some(newest) = files_in(SNAPSHOT_DIRECTORY).next_back() {
             if newest.bytes > MAX_MEMORY_BYTES {
                 return Err(UnreadLog::TooLarge);
             }
@@ -226,7 +265,7 @@ impl ClusterState {
             reader.read_to_end(&mut snapshot).map_err(|_| UnreadLog::TemporaryFile)?;
             store.add_snapshot(snapshot).map_err(|_| UnreadLog::Damaged)?;
         }
-        for log in files_in("raft/wal-v3-encrypted/") {
+        for log in files_in(LOG_DIRECTORY) {
             let mut spooled = log.pieces.iter().map(|piece| self.spool.read(piece)).peekable();
             let readable = std::iter::from_fn(|| spooled.next_if(Result::is_ok)?.ok());
             let replayed = store.add_log(to_u64(log.bytes), readable.chain([log.rest.to_vec()]), &Limits::default());
@@ -235,8 +274,10 @@ impl ClusterState {
             }
             replayed.map_err(|_| UnreadLog::Damaged)?;
         }
-        let network = store.network().clone();
-        Ok((store.finish().map_err(|_| UnreadLog::Damaged)?, network))
+        let (network, ingress) = (store.network().clone(), store.ingress_networks().clone());
+        let objects = store.finish().map_err(|_| UnreadLog::Damaged)?;
+        // Every swarm has a node, so a log without any object has not begun yet.
+        Ok((!objects.is_empty()).then_some(ReplayedSwarm { objects, network, ingress }))
     }
 }
 
@@ -247,6 +288,6 @@ mod tests {
     #[test]
     fn a_log_beyond_the_limit_is_reported_as_a_skipped_check() {
         let state = ClusterState { held_bytes: MAX_HELD_BYTES + 1, ..ClusterState::default() };
-        assert!(state.add_settings(&mut Facts::default()).is_err());
+        assert!(state.skipped_check().is_some());
     }
 }

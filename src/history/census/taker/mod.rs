@@ -199,7 +199,7 @@ impl CensusTaker {
             }
             self.items.add(&path, item);
         }
-        for (name, item) in &inner.periods {
+        for (name, item) in inner.periods.iter().chain(&inner.objects) {
             self.items.add(&joined(&parent, name), *item);
         }
         self.items.add_gaps_below(&parent, inner);
