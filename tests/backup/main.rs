@@ -23,6 +23,7 @@ mod joined_series;
 mod last_copies;
 mod levels;
 mod live_sqlite;
+mod lost_objects;
 mod msr;
 mod named_paths;
 mod new_warnings;
