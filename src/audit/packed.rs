@@ -34,7 +34,12 @@ const MAX_INLINE_ITEMS: usize = 1024;
 
 /// Returns the census if it is large. The record keeps one without items, which still says whether names are secret.
 fn take_large_census(record: &mut ArchiveRecord) -> Option<Census> {
-    let own = record.facts.as_mut()?.census.as_deref_mut().filter(|census| census.items.len() > MAX_INLINE_ITEMS)?;
+    let own = record
+        .facts
+        .as_mut()?
+        .census
+        .as_deref_mut()
+        .filter(|census| census.items.len() + census.objects.len() > MAX_INLINE_ITEMS)?;
     let census = std::mem::take(own);
     own.is_confidential = census.is_confidential;
     Some(census)
@@ -231,7 +236,7 @@ fn take_essential_findings(record: &mut ArchiveRecord) -> Vec<Finding> {
 /// Reduces a record to the fields that [`audit()`](super::audit) reads. The restore steps need the whole record.
 #[must_use]
 pub fn summarize(mut record: ArchiveRecord) -> ArchiveRecord {
-    // Of the backups of a cluster, only the plain ones are compared with their copies. The others show their own damage.
+    // Only the plain backups of a cluster are compared with their copies. The others show their own damage.
     let is_of_cluster = record.rules.iter().any(|rules| PartKind::of_product(&rules.product).is_some());
     let has_compared_copies = is_of_cluster && !has_verified_layer(&record);
     if is_of_cluster {

@@ -156,7 +156,8 @@ impl<'a> SetChecks<'a> {
         self.options.for_series(self.checked(kind).and_then(|checked| checked.leading.table.as_ref()))
     }
 
-    /// Reports on one part. `history` has the cluster's archives, oldest first, and `rehearsed` the last rehearsed ones.
+    /// Reports on one part. `history` has the cluster's archives, oldest first, and `rehearsed` has the ones that were
+    /// rehearsed last.
     fn check_part(&mut self, part: &Part, candidates: &Candidates<'_>, history: &[usize], rehearsed: &[usize]) {
         let options = &self.options_for(part.kind);
         match self.record(part) {

@@ -9,6 +9,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::Path;
 
+use jiff::Timestamp;
 use veritar_core::base_name_str;
 use veritar_history::cluster::{AuditedArchive as _, PartKind, registry_origin};
 use veritar_history::directory_words;
@@ -17,6 +18,7 @@ use veritar_history::document::ArchiveRecord;
 use super::names::words;
 use super::registries;
 use crate::options::AuditOptions;
+use crate::ordinary::MAX_RUN_DURATION;
 
 /// The archives of one cluster.
 #[derive(Debug, Default)]
@@ -268,6 +270,7 @@ struct KnownNames<'a> {
     directories: BTreeSet<&'a str>,
     parts: BTreeSet<PartKind>,
     words: BTreeSet<&'a str>,
+    times: BTreeSet<Timestamp>,
 }
 
 impl<'a> KnownNames<'a> {
@@ -278,6 +281,7 @@ impl<'a> KnownNames<'a> {
             directories: records().map(ArchiveRecord::directory).collect(),
             parts: records().filter_map(ArchiveRecord::part).collect(),
             words: records().flat_map(|record| words(record.file_name())).collect(),
+            times: records().filter_map(ArchiveRecord::taken).collect(),
         }
     }
 
@@ -325,29 +329,48 @@ fn names_site(directory: &str) -> bool {
 /// Reduces the path of a directory to its identifying words, so that it stays the same from day to day. For
 /// example, `backups/paris/2026-12-21` becomes `paris`.
 fn site(directory: &str) -> String {
-    directory.split('/').flat_map(directory_words).collect::<Vec<_>>().join("/")
+    site_words(directory).collect::<Vec<_>>().join("/")
 }
 
-/// Returns the cluster in the directory closest to `record`. A tie goes to the cluster that shares the most words with
-/// the file name. Returns `None` if there is no single best cluster.
-fn most_similar<'c, 'a>(clusters: &'c [KnownNames<'a>], record: &ArchiveRecord) -> Option<&'c KnownNames<'a>> {
-    let closeness = |cluster: &KnownNames<'_>| {
-        cluster.directories.iter().map(|directory| common_components(directory, record.directory())).max()
-    };
-    let closest = clusters.iter().map(closeness).max()?;
-    let candidates: Vec<&KnownNames<'a>> = clusters.iter().filter(|cluster| closeness(cluster) == closest).collect();
-    if let [only] = &candidates[..] {
-        return Some(only);
-    }
+fn site_words(directory: &str) -> impl Iterator<Item = &str> {
+    directory.split('/').flat_map(directory_words)
+}
 
-    let words: BTreeSet<&str> = words(record.file_name()).collect();
-    let shared = |cluster: &KnownNames<'_>| cluster.words.intersection(&words).count();
-    let most = candidates.iter().map(|cluster| shared(cluster)).max().filter(|most| *most > 0)?;
-    let mut best = candidates.iter().filter(|cluster| shared(cluster) == most);
-    match (best.next(), best.next()) {
-        (Some(only), None) => Some(only),
-        _ => None,
+/// Returns the cluster in the directory closest to `record`. A tie is broken by the words of the file name, then by
+/// those of the directory, and then by the time. Returns `None` if there is no single best cluster.
+fn most_similar<'c, 'a>(clusters: &'c [KnownNames<'a>], record: &ArchiveRecord) -> Option<&'c KnownNames<'a>> {
+    let own_words: BTreeSet<&str> = words(record.file_name()).collect();
+    let own_site: BTreeSet<&str> = site_words(record.directory()).collect();
+    let similarity = |cluster: &KnownNames<'_>| {
+        let directories = || cluster.directories.iter();
+        let closeness = directories().map(|directory| common_components(directory, record.directory())).max();
+        let shared_site_words = |directory: &&str| site_words(directory).filter(|word| own_site.contains(word)).count();
+        (closeness, cluster.words.intersection(&own_words).count(), directories().map(shared_site_words).max())
+    };
+    let best = clusters.iter().map(similarity).max()?;
+    let candidates: Vec<&KnownNames<'a>> = clusters.iter().filter(|cluster| similarity(cluster) == best).collect();
+    match candidates[..] {
+        [only] => Some(only),
+        _ => in_service_at(candidates, record.taken()?),
     }
+}
+
+/// Returns the cluster that was backed up at `time`, if each of the `clusters` has replaced the one before it.
+fn in_service_at<'c, 'a>(mut clusters: Vec<&'c KnownNames<'a>>, time: Timestamp) -> Option<&'c KnownNames<'a>> {
+    clusters.sort_by_key(|cluster| cluster.times.first());
+    let is_replaced = |pair: &[&KnownNames<'_>]| {
+        let gap = pair[0].times.last().zip(pair[1].times.first()).map(|(end, start)| start.duration_since(*end));
+        pair[0].directories == pair[1].directories && pair[0].parts == pair[1].parts && gap > Some(MAX_RUN_DURATION)
+    };
+    // Two clusters with one backup each may as well run side by side.
+    let has_history = |cluster: &&KnownNames<'_>| cluster.times.len() > cluster.parts.len();
+    if !clusters.windows(2).all(is_replaced) || !clusters.first().is_some_and(has_history) {
+        return None;
+    }
+    let has_begun = |cluster: &&&KnownNames<'_>| {
+        cluster.times.first().is_some_and(|start| start.duration_since(time) <= MAX_RUN_DURATION)
+    };
+    clusters.iter().rfind(has_begun).or(clusters.first()).copied()
 }
 
 /// Counts the leading components that two paths share. Equal paths get one more, so that they are closer than any
@@ -359,7 +382,6 @@ fn common_components(left: &str, right: &str) -> usize {
 
 #[cfg(test)]
 mod tests {
-    use jiff::Timestamp;
     use veritar_history::document::{ReceiptSummary, Rule};
 
     use super::*;
@@ -372,6 +394,44 @@ mod tests {
             receipt: Some(ReceiptSummary { series: format!("{product}-series"), ..ReceiptSummary::default() }),
             ..ArchiveRecord::default()
         }
+    }
+
+    /// Returns the archives of each cluster. An archive is given by its product, any cluster, and its path.
+    fn grouped(archives: &[(&str, &str, &str)]) -> Vec<Vec<usize>> {
+        let to_record = |(product, cluster, source): &(&str, &str, &str)| {
+            let mut record = ArchiveRecord { source: (*source).into(), receipt: None, ..record(product, cluster, "") };
+            record.rules[0].captures.retain(|_, value| !value.is_empty());
+            record
+        };
+        let records: Vec<ArchiveRecord> = archives.iter().map(to_record).collect();
+        let options = AuditOptions::at(Timestamp::UNIX_EPOCH);
+        let (found, _) = clusters(&records, &options, &BTreeSet::new(), &BTreeMap::new());
+        found.into_iter().map(|cluster| cluster.archives).collect()
+    }
+
+    #[test]
+    fn the_directory_of_a_cluster_may_be_inside_that_of_a_part() {
+        let archives = [
+            ("swarm", "a", "b/swarm/prod/swarm.tar"),
+            ("swarm", "b", "b/swarm/test/swarm.tar"),
+            ("dtr", "", "b/dtr/test/dtr.tar"),
+            ("dtr", "", "b/dtr/prod/dtr.tar"),
+        ];
+        assert_eq!(grouped(&archives), [[0, 3], [1, 2]]);
+    }
+
+    #[test]
+    fn metadata_belongs_to_the_cluster_of_its_time_unless_both_run() {
+        let mut archives = [
+            ("swarm", "old", "b/swarm-2027-01-01T100000Z.tar"),
+            ("swarm", "old", "b/swarm-2027-01-02T100000Z.tar"),
+            ("swarm", "rebuilt", "b/swarm-2027-01-03T100000Z.tar"),
+            ("dtr", "", "b/dtr-2027-01-02T102000Z.tar"),
+            ("dtr", "", "b/dtr-2027-01-03T102000Z.tar"),
+        ];
+        assert_eq!(grouped(&archives), [vec![0, 1, 3], vec![2, 4]]);
+        archives[1].2 = "b/swarm-2027-01-04T100000Z.tar";
+        assert_eq!(grouped(&archives), [vec![0, 1], vec![2], vec![3, 4]]);
     }
 
     #[test]

@@ -4,7 +4,8 @@
 //! ```text
 //! records ──► clusters, registries ──► copies, succession ──► parts ──► selection ──► checks ──► set
 //!             one list for each        one series for         checked   one archive    │
-//!             cluster                  each job               series    for each part  archives, images, spares, restore
+//!             cluster                  each job               series    for each part  archives, images,
+//!                                                                                      spares, restore
 //! ```
 
 mod archives;

@@ -72,7 +72,7 @@ pub(crate) fn over_time(backups: &[&Backup], losses: &[Loss], censuses: Censuses
         && let Some((_, census)) = newest_first.next()
     {
         for (name, item) in &mut lost {
-            *item = item.or(census.items.get(*name).copied());
+            *item = item.or(census.item(name).copied());
         }
     }
     let mut shown: Vec<(&String, &Item)> =

@@ -89,7 +89,7 @@ pub(super) fn never_seen(watched: &[String], record_count: usize, details: &dyn 
         }
         let (Some(census), Some(essentials)) = (details.census(index), details.essentials(index)) else { continue };
         has_evidence = true;
-        let items: Vec<HashedPath> = census.items.keys().map(|name| HashedPath::of(name.as_bytes())).collect();
+        let items: Vec<HashedPath> = census.names().map(|name| HashedPath::of(name.as_bytes())).collect();
         unseen.retain(|name| {
             let path = HashedPath::of(name.as_bytes());
             !essentials.files.contains_key(&path) && !items.iter().any(|item| item.is_within(&path))

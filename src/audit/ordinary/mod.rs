@@ -520,8 +520,8 @@ impl<'a> AllSeries<'a> {
         record.part().is_some() && !self.not_clusters.contains(&index)
     }
 
-    /// Whether a series has files that the audit of the clusters does not cover. `sign` shows that the series belongs to
-    /// a cluster that was found. That cluster then also stands for its deleted and rejected files.
+    /// Whether a series has files that the audit of the clusters does not cover. `sign` shows that the series belongs
+    /// to a cluster that was found. That cluster then also stands for its deleted and rejected files.
     fn has_own_backups(&self, group: &Group<'_>, sign: Option<ClusterSign>) -> bool {
         let is_in_cluster = |(index, record): &(usize, &ArchiveRecord)| self.is_in_cluster(*index, record);
         match sign {

@@ -74,7 +74,8 @@ pub(crate) struct Audit {
     /// Leave out a series of backups
     ///
     /// Use this option for a backup job that no longer runs, or for an archive that was made only once. Give the name
-    /// that the report shows, or its short form, such as shop for shop-*.sql.gz. This option can be repeated.
+    /// that the report shows, or its short form, such as shop for shop-*.sql.gz. In a cluster, it only leaves out a
+    /// spare, such as the backups of a second manager. This option can be repeated.
     #[arg(long, value_name = "NAME")]
     pub(crate) ignore_series: Vec<String>,
     /// Audit a series as ordinary backups, despite its name

@@ -88,6 +88,19 @@ fn metadata_without_images_is_not_ready_even_without_a_history() {
 }
 
 #[test]
+fn the_steps_go_back_to_before_a_loss_that_is_an_error() {
+    let mut site = Site::new();
+    site.write(2..12, &[Dtr], &Run::default());
+    site.write(0..2, &[Dtr], &Run { kept_images: 0..0, ..Run::default() });
+    let audit = site.audit(&["--severity", "audit/shrunk=info"]);
+    audit.assert_alarm(0, "warning[loss/table]");
+    assert_eq!(audit.restored[&Dtr], 0);
+    let audit = site.audit(&["--severity", "audit/shrunk=info", "--severity", "loss/table=error"]);
+    audit.assert_alarm(1, "error[loss/table]");
+    assert_eq!(audit.restored[&Dtr], 2);
+}
+
+#[test]
 fn rows_that_veritar_does_not_understand_are_not_called_empty() {
     let rows = vec![("tags", 3), ("repositories", 1)];
     let mut site = Site::new();
@@ -142,6 +155,7 @@ fn a_vendors_check_leaves_a_healthy_cluster_undecided() {
 }
 
 /// Gives UCP an etcd with this number of keys, beside about 30 other records.
+#[expect(clippy::ptr_arg, reason = "it is the `change` of a `Run`")]
 fn with_keys<const KEYS: u8>(members: &mut Vec<Member>) {
     let key = |number: u8| {
         // A `KeyValue` message has the key, two revisions and a version. The revisions begin at 300.

@@ -1,6 +1,7 @@
-//! Writes the nightly backups of a cluster, and audits them. Nights are counted backwards from the last one, which is 0.
+//! Writes the nightly backups of a cluster, and audits them. Nights count backwards from the last one, which is 0.
 //!
-//! A *twin* has the same members, sizes and times under names that no rules recognise, so its parts are ordinary series.
+//! A *twin* has the same members, sizes and times under names that no rules recognise, so its parts are ordinary
+//! series.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::fs;

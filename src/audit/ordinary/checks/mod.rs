@@ -111,8 +111,12 @@ pub(super) fn check_series(
     losses.retain(|loss| !checks.is_routine_loss(loss));
     let newest_intact = compared.last().map(|backup| backup.name()).unwrap_or_default();
     let series_name = checks.accepted.series;
-    for finding in losses::findings(&losses, &newest_intact, series_name, records) {
-        checks.add(finding);
+    let mut last_complete = None;
+    for (finding, loss) in losses::findings(&losses, &newest_intact, series_name, records).into_iter().zip(&losses) {
+        let is_accepted = checks.add(finding);
+        if !is_accepted && last_complete.is_none_or(|time| loss.last.time < time) {
+            last_complete = Some(loss.last.time);
+        }
     }
     lost_required.retain(|required| {
         !losses.iter().any(|loss| Path::new(&loss.name).ends_with(required.name.trim_start_matches(['*', '/'])))
@@ -141,7 +145,7 @@ pub(super) fn check_series(
     let by_findings = Readiness::of(&checks.findings, options.fail_on_warning);
     let verdict =
         if evidence.is_none() && needs_evidence { by_findings.max(Readiness::Undecided) } else { by_findings };
-    let doubtful = if part.is_some() { checks.doubtful_records() } else { BTreeSet::new() };
+    let doubtful = if part.is_some() { checks.doubtful_records(last_complete) } else { BTreeSet::new() };
 
     let is_of_cluster = matches!(sign, Some(ClusterSign::Proof(_)));
     Some(Series {

@@ -2,9 +2,10 @@
 
 use std::collections::BTreeSet;
 
+use jiff::Timestamp;
 use veritar_core::code::{self, Code, Severity};
 
-use super::{Checks, is_in_future};
+use super::{Backup, Checks, is_in_future};
 
 impl Checks<'_> {
     /// Returns the positions of the archives that restore the newest good backup.
@@ -26,9 +27,13 @@ impl Checks<'_> {
     }
 
     /// Returns the record indexes of the archives that a restore should avoid, in a series of full backups.
-    pub(super) fn doubtful_records(&self) -> BTreeSet<usize> {
+    ///
+    /// `last_complete` is the time of the last backup before a loss that is an error. The objects of a cluster cannot
+    /// be recovered one by one, so all later backups are avoided.
+    pub(super) fn doubtful_records(&self, last_complete: Option<Timestamp>) -> BTreeSet<usize> {
+        let has_loss = |backup: &Backup| last_complete.is_some() && backup.start() > last_complete;
         let existing = self.backups.iter().enumerate().filter(|(_, backup)| !backup.is_deleted);
-        let doubtful = existing.filter(|(position, _)| self.is_doubtful(*position, *position));
+        let doubtful = existing.filter(|(position, backup)| has_loss(backup) || self.is_doubtful(*position, *position));
         doubtful.filter_map(|(_, backup)| backup.record).collect()
     }
 

@@ -16,7 +16,9 @@ impl Checks<'_> {
         let is_sample = |backup: &Backup| {
             self.part.is_none() || self.record(backup).is_some_and(|record| record.packaging().is_encrypted())
         };
-        sizes.declines.extend(trends::file_size_of_first(self.backups, &is_sample).filter(|(position, _)| !is_accepted(*position)));
+        sizes.declines.extend(
+            trends::file_size_of_first(self.backups, &is_sample).filter(|(position, _)| !is_accepted(*position)),
+        );
         sizes
     }
 
