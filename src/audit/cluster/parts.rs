@@ -134,7 +134,7 @@ impl PartJobs<'_> {
         let contenders = self.contenders().into_iter().filter_map(as_leading);
         let (leader, leading) = contenders.min_by_key(|(position, series)| self.claim(*position, series))?;
 
-        let mut spares = Vec::new();
+        let mut spares = Vec::with_capacity(self.jobs.len());
         for (position, job) in self.jobs.iter().enumerate().filter(|(position, _)| *position != leader) {
             let standing = if job.is_retired {
                 Standing::Retired

@@ -362,7 +362,7 @@ pub(crate) fn oldest_first(group: &Group<'_>, options: &AuditOptions) -> Vec<Bac
     let counted: Vec<&Member<'_>> = members().filter(|member| is_finished(member) || !has_finished).collect();
 
     let hides_files = |member: &Member<'_>| member.file.record().is_some_and(ArchiveRecord::hides_restored_files);
-    let mut backups = Vec::new();
+    let mut backups = Vec::with_capacity(counted.len());
     for (position, (member, extent)) in counted.iter().zip(levels::extents(group, &counted, options)).enumerate() {
         backups.push(Backup {
             is_copy: counted.get(position + 1).is_some_and(|next| are_copies(member, next)),

@@ -105,6 +105,7 @@ fn divide<'a>(
             divided.entry(part).or_default().push(member.clone());
         }
     }
+    divided.values_mut().for_each(Vec::shrink_to_fit);
     divided
 }
 
