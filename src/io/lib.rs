@@ -41,7 +41,6 @@
 //!   request is sent for a missing one. If the object has been replaced since the listing, the object and its sidecar
 //!   files are requested again.
 
-mod header_stage;
 mod checksums;
 #[cfg(feature = "http")]
 pub mod http;
@@ -55,7 +54,6 @@ mod source;
 mod spool;
 
 pub use checksums::{ChecksumAlgorithms, ChecksumHasher};
-pub use header_stage::HeaderStage;
 #[cfg(feature = "http")]
 pub use http::tls::tls_provider;
 pub use parallel::map_in_parallel;

@@ -2,6 +2,7 @@
 
 use std::collections::BTreeMap;
 
+use bytes::Bytes;
 use veritar_core::Limits;
 use veritar_io::ChecksumAlgorithms;
 
@@ -20,6 +21,11 @@ pub trait Probe: Send {
 
     /// Takes the next piece of the content.
     fn update(&mut self, bytes: &[u8]);
+
+    /// Like [`Self::update`], for a piece that the probe can keep without copying it.
+    fn update_shared(&mut self, bytes: &Bytes) {
+        self.update(bytes);
+    }
 
     /// The number of bytes that the probe needs from the start of the decompressed or decrypted content.
     fn wanted_decoded_bytes(&self) -> usize {

@@ -74,6 +74,7 @@ mod reference_graph;
 mod registry;
 mod restored;
 mod result;
+mod row;
 mod runner;
 mod secrets;
 mod settings;
@@ -94,7 +95,6 @@ pub use content_buffer::ContentBuffer;
 pub use content_results::{CheckedContent, ContentResults, FaultyMember};
 pub use duplicity::{BackupTime as DuplicityTime, FileRole as DuplicityRole, SetFile as DuplicityFile};
 pub use evidence::{ComparedFault, Evidence, MemberEvidence};
-pub use json::RowProbe;
 pub use kind::{DecodedContent, DigestScope, Probe, ProbeInput, ProbeKind, ProbeSettings};
 pub use own_digest::with_own_digest;
 pub use pki::{Certificate, check_directories, check_issued};
@@ -107,6 +107,7 @@ pub use raft::{
 pub use reference_graph::{BrokenReference, ReferenceGraph};
 pub use restored::NO_DEFINITIONS;
 pub use result::{ContentFault, ExpectedDigest, ProbeResult, SqlTraits};
+pub use row::RowProbe;
 pub use runner::{ProbeRunner, ProbeSpec};
 pub use secrets::SecretScanner;
 pub use sql_dump::{

@@ -3,6 +3,7 @@
 //! A probe checks the content of one member. Its result can include *evidence*, which is compared with that of other
 //! members at the end of the archive. For example, a checksum list such as `SHA256SUMS` yields the expected checksums.
 
+use bytes::Bytes;
 use veritar_core::code::{self, Severity};
 use veritar_core::{ChecksumAlgorithm, Entry, EntryKind, Limits, escaped_short, normalized, parent_path};
 use veritar_io::{ChecksumAlgorithms, zeros};
@@ -111,6 +112,13 @@ impl ProbeRunner {
         }
     }
 
+    /// Like [`Self::data`], for a piece that the probes can keep without copying it.
+    pub fn shared_data(&mut self, bytes: &Bytes) {
+        for probe in &mut self.running {
+            probe.update_shared(bytes);
+        }
+    }
+
     /// The most decoded bytes that any running probe needs.
     pub fn wanted_decoded_bytes(&self) -> usize {
         self.running.iter().map(|probe| probe.wanted_decoded_bytes()).max().unwrap_or(0)
@@ -127,7 +135,7 @@ impl ProbeRunner {
     pub fn hole(&mut self, bytes: u64) {
         if self.is_active() {
             for piece in zeros(bytes) {
-                self.data(&piece);
+                self.shared_data(&piece);
             }
         }
     }

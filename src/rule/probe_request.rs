@@ -33,7 +33,7 @@ pub(crate) enum Purpose {
 }
 
 /// Identifies an `[[entry]]` rule that requests a probe, and the root that contains the member.
-#[derive(Debug, Clone, Copy)]
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) struct ProbedRule {
     pub(crate) set: usize,
     pub(crate) root: RootId,
@@ -66,6 +66,21 @@ impl ProbeRequest {
     /// Returns whether an `[[entry]]` rule requested the probe, as opposed to a checksum comparison.
     pub fn is_requested_by_rule(&self) -> bool {
         !self.rules.is_empty()
+    }
+
+    /// Whether the probe only computes the digests that are compared with checksum lists.
+    pub fn is_for_digests(&self) -> bool {
+        matches!(self.purpose, Purpose::Digests)
+    }
+
+    /// Whether the result needs the SHA-256 of the member.
+    pub fn needs_digest(&self) -> bool {
+        self.spec.kind.digest.is_some()
+    }
+
+    /// Whether the same rules have made both requests.
+    pub(crate) fn is_same(&self, other: &Self) -> bool {
+        Arc::ptr_eq(&self.spec, &other.spec) && self.rules == other.rules
     }
 
     /// Whether the probe must see the member without its compression and encryption.

@@ -7,7 +7,7 @@ use std::{fmt, io};
 use veritar_core::code::{OnError, Severity};
 use veritar_core::{Finding, escaped, escaped_message};
 
-use crate::digest::HashingPanicked;
+use crate::queue::HashingPanicked;
 
 /// The reason why an archive could not be read.
 #[derive(thiserror::Error)]

@@ -12,7 +12,7 @@
 //! | `search` | [`FoundArchives`] | Finds the backups in directories and object stores. |
 //! | `records` | [`sidecar_records`] | Reads the receipts, checksum files and signatures next to an archive. |
 //! | `split` | [`Archive::at`] | Finds the parts that `split` has made of an archive. |
-//! | `digest` | [`Digests`], [`MemberHasher`] | Hashes the archive and its members. |
+//! | `digest` | [`Digests`], [`MemberQueue`] | Hashes the archive and its members. |
 //! | `compare` | [`Record`], [`MemberComparison`] | Compares archives with recorded digests and with each other. |
 //! | `member_list` | [`ListTarget`], [`StoredList`] | Records the members of an archive, and replays them. |
 //! | `directory_diff` | [`compare_directory`] | Finds the files of a directory that its backup lacks. |
@@ -81,6 +81,7 @@ mod objects;
 mod options;
 mod outcome;
 mod parity;
+mod queue;
 mod reader;
 mod records;
 mod recovery;
@@ -120,8 +121,8 @@ pub use deep_search::{
     DeepResults, DeepSearch, Hit, InnerListing, MatchingLine, MemberBounds, Query, WantedDigest, WantedDigests,
 };
 pub use digest::{
-    ArchiveDigests, ArchiveHasher, ContentHasher, DigestHasher, Digests, HashAlgorithms, HashedContent,
-    HashingPanicked, LegacyAlgorithms, LegacyDigests, LegacyMemberHasher, MemberHasher,
+    ArchiveDigests, ArchiveHasher, ContentHasher, DigestHasher, Digests, HashAlgorithms, LegacyAlgorithms,
+    LegacyDigests, LegacyMemberHasher,
 };
 pub use directory_diff::{
     AbsentFiles, Alignment, ArchivedMembers, BackupStart, DirectoryCounts, DirectoryDiff, DirectoryError,
@@ -143,6 +144,7 @@ pub use options::{Progress, ReadOptions, VerifyOptions};
 pub use outcome::{Layer, MemberCounts, Outcome, SecretMember, Secrets, Verdict};
 pub use parity::{ParityLayout, Percent, write_parity};
 pub use policy::PolicyFindings;
+pub use queue::{HashedContent, HashingPanicked, Job, MemberQueue, NoJob};
 pub use reader::{ArchiveReader, walk};
 pub use records::{
     FolderChecksums, RECORD_BYTES, absolute_paths, described_archive, par2_base, resolved_path, sidecar_receipt,

@@ -8,9 +8,10 @@ use veritar_core::{Entry, SecretProvider, escaped};
 use veritar_io::Chunk;
 
 use crate::archive::Archive;
-use crate::digest::{Digests, HashedContent, HashingPanicked, MemberHasher};
+use crate::digest::Digests;
 use crate::error::Error;
 use crate::options::ReadOptions;
+use crate::queue::{HashedContent, HashingPanicked, MemberQueue};
 use crate::reader::walk;
 
 /// A member and the digests of its content.
@@ -71,7 +72,7 @@ pub fn member_digests(
 /// `select` is called when a member begins. It returns a value that identifies the member, or `None` to skip it.
 /// `receive` later gets that value together with the digests, and can return `Break` to stop the walk.
 pub struct MemberDigester<T, S, R> {
-    hasher: MemberHasher<T>,
+    hasher: MemberQueue<T>,
     /// Whether the options request any digest.
     is_hashed: bool,
     select: S,
@@ -91,7 +92,7 @@ where
 {
     /// Creates a sink that computes the digests in [`ReadOptions::hashes`].
     pub fn new(options: &ReadOptions, select: S, receive: R) -> Self {
-        let hasher = MemberHasher::new(options.hashes, WorkerPool::new(options.threads));
+        let hasher = MemberQueue::new(options.hashes, WorkerPool::new(options.threads));
         Self {
             hasher,
             is_hashed: options.hashes.any(),

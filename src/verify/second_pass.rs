@@ -21,9 +21,10 @@ use veritar_io::{Chunk, MappedFile, MemorySource, Source};
 use veritar_probe::{ArchiveFiles, EarlyFile};
 
 use crate::archive::Archive;
-use crate::digest::{Digests, HashAlgorithms, HashedContent, HashingPanicked, MemberHasher};
+use crate::digest::{Digests, HashAlgorithms};
 use crate::error::Error;
 use crate::options::ReadOptions;
+use crate::queue::{HashedContent, HashingPanicked, MemberQueue};
 use crate::reader::{ArchiveReader, GzipDecoding};
 
 pub(crate) enum StoredBytes {
@@ -58,7 +59,7 @@ impl SecondPass {
         let options = ReadOptions { archive_hashes: HashAlgorithms::NONE, progress: Arc::default(), ..options.clone() };
         let archive = Archive::from_source(&self.name, source).with_file_name(self.file_name.as_deref());
         let reader = ArchiveReader::open_for(archive, &options, &mut self.secrets, GzipDecoding::Parallel)?;
-        let mut hasher = MemberHasher::new(HashAlgorithms::SHA256, WorkerPool::new(options.threads));
+        let mut hasher = MemberQueue::new(HashAlgorithms::SHA256, WorkerPool::new(options.threads));
         if reader.has_mapped_members() {
             hasher.expect_mapped_content();
         }
@@ -80,7 +81,7 @@ impl SecondPass {
 /// The sink of the second pass.
 struct EarlyFileHasher<'f, W: Iterator<Item = EarlyFile>> {
     files: &'f mut ArchiveFiles,
-    hasher: MemberHasher<()>,
+    hasher: MemberQueue<()>,
     /// The files that wait for their SHA-256, in the order of the archive.
     waiting: VecDeque<EarlyFile>,
     /// The files that have not been found again yet.

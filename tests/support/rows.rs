@@ -5,7 +5,7 @@ use std::ops::ControlFlow;
 use veritar_archive::{MemberAction, Sink, WorkerPool};
 use veritar_core::{Entry, EntryKind, Finding, hex};
 use veritar_io::{Chunk, Source};
-use veritar_verify::{Archive, Digests, HashAlgorithms, HashedContent, MemberHasher, ReadOptions, ReadOutcome, walk};
+use veritar_verify::{Archive, Digests, HashAlgorithms, HashedContent, MemberQueue, ReadOptions, ReadOutcome, walk};
 
 use crate::secrets;
 
@@ -25,13 +25,13 @@ pub struct Row {
 /// Lists and hashes members.
 struct MemberLister {
     rows: Vec<Row>,
-    hasher: MemberHasher<usize>,
+    hasher: MemberQueue<usize>,
     findings: Vec<Finding>,
 }
 
 impl MemberLister {
     fn new() -> Self {
-        let hasher = MemberHasher::new(HashAlgorithms::SHA256, WorkerPool::new(1));
+        let hasher = MemberQueue::new(HashAlgorithms::SHA256, WorkerPool::new(1));
         Self { rows: Vec::new(), hasher, findings: Vec::new() }
     }
 

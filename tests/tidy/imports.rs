@@ -33,7 +33,18 @@ const LAYERS: &[(&str, &str, &[&str])] = &[
     (
         "verify/",
         "crate::",
-        &["document", "digest", "compare", "records", "parity", "error", "severity_overrides", "policy", "options"],
+        &[
+            "document",
+            "digest",
+            "queue",
+            "compare",
+            "records",
+            "parity",
+            "error",
+            "severity_overrides",
+            "policy",
+            "options",
+        ],
     ),
     (
         "backup/",
@@ -77,6 +88,7 @@ const ABOVE_THE_READER: [&str; 7] =
 const FORBIDDEN: &[(&str, &str)] = &[
     ("archive/tar/", "veritar_envelope"),
     ("verify/digest/", "veritar_probe"),
+    ("verify/queue/", "veritar_probe"),
     ("rule/extraction/", "veritar_probe"),
     ("probe/", "veritar_archive::tar"),
 ];

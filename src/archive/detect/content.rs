@@ -245,7 +245,8 @@ fn starts_with_cpio_digits(head: &[u8]) -> bool {
     /// The length of an odc header, which is the shortest cpio header that consists of digits.
     const CPIO_HEADER_DIGITS: usize = 76;
 
-    head.get(..CPIO_HEADER_DIGITS).is_some_and(|header| header.iter().all(u8::is_ascii_hexdigit))
+    let is_header = |header: &[u8]| header.starts_with(b"0707") && header.iter().all(u8::is_ascii_hexdigit);
+    head.get(..CPIO_HEADER_DIGITS).is_some_and(is_header)
 }
 
 fn detect_sql(name: FileName<'_>, head: &[u8], origin: ContentOrigin) -> Option<ContentKind> {

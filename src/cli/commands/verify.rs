@@ -264,6 +264,7 @@ pub(crate) fn run(args: &Verify, typed: &[OsString], given: &TypedOptions) -> Re
         (options.read.hashes, options.read.archive_hashes) = (HashAlgorithms::NONE, HashAlgorithms::NONE);
     }
     survey.skips_secrets = !shows_digests;
+    survey.skips_census = !shows_digests && args.previous.is_none();
     let records = GivenRecords::new(args.digest.as_deref(), &args.checksums)?;
     let mut secrets = Secrets::gather(&args.reading.keys, args.archives.iter().any(ArchivePath::is_standard_input))?;
     if is_single {

@@ -17,6 +17,11 @@ pub struct EarlyFile {
 }
 
 impl EarlyFile {
+    /// Returns the normalised path.
+    pub fn path(&self) -> &[u8] {
+        &self.path
+    }
+
     /// Begins the file `entry`, and reuses the memory of this one.
     #[must_use]
     pub fn followed_by(self, entry: &Entry<'_>) -> Self {

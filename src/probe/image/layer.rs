@@ -113,7 +113,11 @@ impl Probe for LayerProbe {
     }
 
     fn update(&mut self, bytes: &[u8]) {
-        self.reader.update(bytes);
+        self.reader.update(Piece::Borrowed(bytes));
+    }
+
+    fn update_shared(&mut self, bytes: &Bytes) {
+        self.reader.update(Piece::Shared(bytes));
     }
 
     fn finish(self: Box<Self>) -> ProbeResult {
@@ -126,6 +130,29 @@ impl Probe for LayerProbe {
     fn evidence_from_symlink(self: Box<Self>, target: &[u8]) -> Vec<Evidence> {
         let target = String::from_utf8_lossy(target).into_owned();
         vec![image_evidence(self.path, ImagePartKind::Link(target))]
+    }
+}
+
+/// A piece of the content of a layer.
+#[derive(Clone, Copy)]
+pub(crate) enum Piece<'p> {
+    Borrowed(&'p [u8]),
+    Shared(&'p Bytes),
+}
+
+impl<'p> Piece<'p> {
+    pub(crate) fn as_slice(self) -> &'p [u8] {
+        match self {
+            Self::Borrowed(bytes) => bytes,
+            Self::Shared(bytes) => bytes,
+        }
+    }
+
+    fn keep(self) -> Bytes {
+        match self {
+            Self::Borrowed(bytes) => Bytes::copy_from_slice(bytes),
+            Self::Shared(bytes) => bytes.clone(),
+        }
     }
 }
 
@@ -160,7 +187,8 @@ impl LayerReader {
         self.queue.is_none() && self.layer.0.get().is_some()
     }
 
-    pub(crate) fn update(&mut self, bytes: &[u8]) {
+    pub(crate) fn update(&mut self, piece: Piece<'_>) {
+        let bytes = piece.as_slice();
         if self.is_refused() {
             return;
         }
@@ -169,7 +197,7 @@ impl LayerReader {
         }
         match &self.queue {
             // Sending only fails if the thread has died, and then its `ResultGuard` sets the result.
-            Some(queue) => drop(queue.send(Bytes::copy_from_slice(bytes))),
+            Some(queue) => drop(queue.send(piece.keep())),
             None => self.buffered.extend_from_slice(bytes),
         }
     }

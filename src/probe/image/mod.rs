@@ -13,7 +13,7 @@ mod layer;
 mod layer_members;
 mod list;
 
-pub(crate) use layer::{KIND as LAYER, LayerReader};
+pub(crate) use layer::{KIND as LAYER, LayerReader, Piece};
 pub(crate) use layer::{LayerContent, TarDigest, UnpackedLayer};
 pub(crate) use list::{KIND as LIST, diff_ids};
 

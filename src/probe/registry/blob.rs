@@ -5,13 +5,14 @@
 //! platform. Blobs are stored by a registry, or in an *OCI image layout*, the directory format that `docker save`
 //! writes.
 
+use bytes::Bytes;
 use veritar_core::code::{self, Severity};
 use veritar_core::escaped_short;
 
 use super::content::{BlobContent, BlobRole, Unpacking};
 use super::path::{BlobPath, digest_bytes, layout_root, parse_digest, storage_root};
 use crate::evidence::{Definition, Evidence};
-use crate::image::{ImagePart, NeededBy};
+use crate::image::{ImagePart, NeededBy, Piece};
 use crate::kind::{DigestScope, Probe, ProbeInput, ProbeKind};
 use crate::result::{ContentFault, ExpectedDigest, ProbeResult};
 
@@ -96,7 +97,11 @@ impl Probe for BlobProbe {
     }
 
     fn update(&mut self, bytes: &[u8]) {
-        self.content.update(bytes);
+        self.content.update(Piece::Borrowed(bytes));
+    }
+
+    fn update_shared(&mut self, bytes: &Bytes) {
+        self.content.update(Piece::Shared(bytes));
     }
 
     fn evidence_from_path(self: Box<Self>) -> Vec<Evidence> {

@@ -8,7 +8,7 @@ use veritar_core::to_u64;
 use super::manifest::{JsonKind, parse_manifest};
 use crate::content_buffer::{ContentBuffer, discard};
 use crate::evidence::Reference;
-use crate::image::{ImagePartKind, LayerReader, NeededBy, diff_ids};
+use crate::image::{ImagePartKind, LayerReader, NeededBy, Piece, diff_ids};
 use crate::kind::ProbeInput;
 use crate::result::ProbeResult;
 
@@ -62,7 +62,8 @@ impl BlobContent {
         }
     }
 
-    pub(super) fn update(&mut self, bytes: &[u8]) {
+    pub(super) fn update(&mut self, piece: Piece<'_>) {
+        let bytes = piece.as_slice();
         self.bytes = self.bytes.saturating_add(to_u64(bytes.len()));
         if !self.has_started
             && let Some(first) = bytes.iter().find(|byte| !byte.is_ascii_whitespace())
@@ -72,7 +73,7 @@ impl BlobContent {
                 // The white space that has arrived so far belongs to the layer.
                 let white_space = self.buffer.take().and_then(|buffer| buffer.into_bytes().ok());
                 if let (Some(white_space), Some(layer)) = (white_space, &mut self.layer) {
-                    layer.update(&white_space);
+                    layer.update(Piece::Borrowed(&white_space));
                 }
             }
         }
@@ -83,7 +84,7 @@ impl BlobContent {
         }
         match (&mut self.buffer, &mut self.layer) {
             (Some(buffer), _) => buffer.extend(bytes),
-            (None, Some(layer)) => layer.update(bytes),
+            (None, Some(layer)) => layer.update(piece),
             (None, None) => {}
         }
     }

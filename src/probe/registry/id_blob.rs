@@ -3,13 +3,14 @@
 //! The digest of such a blob is only in DTR's separate metadata backup, so the content cannot be compared with it.
 //! The layers of an image can still be compared with the image's configuration.
 
+use bytes::Bytes;
 use veritar_core::code::{self, Severity};
 use veritar_core::escaped_short;
 
 use super::content::{BlobContent, Unpacking};
 use super::path::BlobPath;
 use crate::evidence::{Definition, Evidence};
-use crate::image::{ImagePart, NeededBy};
+use crate::image::{ImagePart, NeededBy, Piece};
 use crate::kind::{DigestScope, Probe, ProbeInput, ProbeKind};
 use crate::result::{ContentFault, ProbeResult};
 
@@ -58,7 +59,11 @@ impl Probe for IdBlobProbe {
     }
 
     fn update(&mut self, bytes: &[u8]) {
-        self.content.update(bytes);
+        self.content.update(Piece::Borrowed(bytes));
+    }
+
+    fn update_shared(&mut self, bytes: &Bytes) {
+        self.content.update(Piece::Shared(bytes));
     }
 
     fn finish(self: Box<Self>) -> ProbeResult {

@@ -34,3 +34,6 @@ pub(crate) const OCI_BLOB: crate::kind::ProbeKind = blob::OCI_KIND;
 pub(crate) const OCI_INDEX: crate::kind::ProbeKind = index::KIND;
 pub(crate) const ID_BLOB: crate::kind::ProbeKind = id_blob::KIND;
 pub(crate) const LINK: crate::kind::ProbeKind = link::KIND;
+
+/// The probes that a [`RowProbe`](crate::RowProbe) can run.
+pub(crate) const ROW_KINDS: [&crate::kind::ProbeKind; 4] = [&LINK, &BLOB, &OCI_BLOB, &ID_BLOB];

@@ -12,7 +12,7 @@ use veritar_core::{Charset, CharsetGuesser, Condition, Depth, Entry, Finding, Ot
 use veritar_io::{Chunk, zeros};
 use veritar_rule::{ExtractionCheck, FindingGroup};
 use veritar_verify::{
-    Digests, HashedContent, HashingPanicked, InnerListing, LegacyMemberHasher, MemberHasher, SalvageAssessment,
+    Digests, HashedContent, HashingPanicked, InnerListing, LegacyMemberHasher, MemberQueue, SalvageAssessment,
     SpooledMember, SpooledMembers, StoredMember,
 };
 
@@ -33,7 +33,7 @@ pub struct Lister {
     out: BufWriter<Box<dyn Write>>,
     format: Box<dyn ListingWriter>,
     /// Computes SHA-256 and BLAKE3, and holds each line until its digests are ready.
-    hasher: Option<MemberHasher<ListingLine>>,
+    hasher: Option<MemberQueue<ListingLine>>,
     /// Computes MD5 and SHA-1.
     pub legacy: Option<LegacyMemberHasher>,
     /// Whether lines have [`ListingExtras`], which come from `charset` and `locator`.
@@ -125,7 +125,7 @@ impl Lister {
     pub fn new(
         out: Box<dyn Write>,
         format: Box<dyn ListingWriter>,
-        hasher: Option<MemberHasher<ListingLine>>,
+        hasher: Option<MemberQueue<ListingLine>>,
         only_findings: bool,
     ) -> Self {
         Self {
@@ -454,7 +454,7 @@ mod tests {
     #[test]
     fn findings_that_wait_for_a_digest_are_bounded() {
         const MESSAGE_BYTES: usize = 4 << 10;
-        let members = MemberHasher::new(HashAlgorithms::SHA256, WorkerPool::new(2));
+        let members = MemberQueue::new(HashAlgorithms::SHA256, WorkerPool::new(2));
         let format = ListingFormat::Text.writer(HashAlgorithms::SHA256);
         let mut lister = Lister::new(Box::new(io::sink()), format, Some(members), true);
         // One small file does not fill a batch of the hasher, so all later lines wait for its digest.

@@ -14,7 +14,7 @@ use veritar_core::{
     Area, Budget, ExpectedEncryption, Finding, KnownSecrets, Limits, SecretProvider, SkippedCheck, base_name,
     escaped_short,
 };
-use veritar_envelope::{Format, TrustPolicy};
+use veritar_envelope::TrustPolicy;
 use veritar_history::document::Database;
 use veritar_history::{Unreadable, suggests_data_loss};
 use veritar_io::{CHUNK_BYTES, MemorySource, Source};
@@ -43,7 +43,7 @@ const MAX_RATIO_AFTER_BYTES: u64 = 64 << 20;
 /// The options for the archives inside an archive.
 pub(super) struct InnerOptions {
     /// The options without any rule sets.
-    base: VerifyOptions,
+    pub(super) base: VerifyOptions,
     /// Whether the limit allows another level of archives.
     may_open: bool,
     /// Whether the user asked for no rules at all.
@@ -99,7 +99,6 @@ impl InnerOptions {
 }
 
 /// A member to verify.
-#[derive(Clone)]
 pub(super) struct InnerArchive {
     pub(super) path: Vec<u8>,
     /// The kind of the member according to its first bytes, before any layer is removed.
@@ -152,31 +151,6 @@ impl InnerArchive {
 
     pub(super) fn restore_time(&self) -> Option<i64> {
         self.options.base.read.effective_restore_time()
-    }
-
-    /// Whether the member is one intact layer around at most `max_bytes` of data that need no further check.
-    pub(super) fn is_ordinary_file(&self, content: Bytes, max_bytes: u64) -> bool {
-        let mut options = self.options.base.read.clone();
-        options.limits = options.limits.with_budget(Budget::default());
-        options.limits.layers = options.limits.layers.min(1);
-        if !(1..max_bytes).contains(&options.limits.output_bytes) {
-            options.limits.output_bytes = max_bytes;
-        }
-        let check = || -> Result<bool, Error> {
-            let member = Archive::of_member(Box::new(MemorySource::new(content)));
-            let secrets = &mut KnownSecrets::default();
-            let mut reader = ArchiveReader::open_layers(member, &options, secrets, GzipDecoding::Sequential)?;
-            let name = FileName::new(&self.path).inside_layers();
-            let is_gzip = reader.formats() == [Format::Gzip];
-            let head = reader.peek(HEAD_BYTES)?;
-            let kind = classify(name, head, ContentOrigin::Member);
-            if !is_gzip || is_container(kind) || matches!(kind, ContentKind::Zeros | ContentKind::Script) {
-                return Ok(false);
-            }
-            let result = with_layers(no_backup::result(kind, name, head), reader.close()?);
-            Ok(result.has_data && result.content.is_none() && result.counts == ContentCounts::CHECKED)
-        };
-        check().unwrap_or(false)
     }
 
     /// Opens the layers of the member.
@@ -412,13 +386,13 @@ impl InnerArchive {
     }
 }
 
-fn is_container(kind: ContentKind) -> bool {
+pub(super) fn is_container(kind: ContentKind) -> bool {
     matches!(kind, ContentKind::Tar | ContentKind::Cpio | ContentKind::Zip | ContentKind::File(_))
 }
 
 /// Combines the result for decoded content with the findings of the layers around it. If a layer is damaged or could
 /// not be opened, the result for the content is discarded.
-fn with_layers(content: MemberResult, read: ReadOutcome) -> MemberResult {
+pub(super) fn with_layers(content: MemberResult, read: ReadOutcome) -> MemberResult {
     let is_encrypted = read.layers.iter().any(|layer| layer.encrypted);
     let errors = || read.all_findings().filter(|finding| finding.severity == Severity::Error);
     let damage: Vec<Finding> = errors().filter(|finding| finding.code.on_error == OnError::Fail).cloned().collect();

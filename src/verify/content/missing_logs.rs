@@ -38,7 +38,14 @@ impl MissingLogs {
             self.suspects.push((path.to_vec(), offset));
         } else if result.database.is_some() || result.facts.is_some() {
             self.has_other_data = has_rows(result);
-        } else if result.counts.checked > 0 || path.ends_with(b"-wal") {
+        } else {
+            self.add_possible_log(path, result.counts.checked > 0);
+        }
+    }
+
+    /// Adds a member that is no database. `has_layers` says whether it may be compressed.
+    pub(super) fn add_possible_log(&mut self, path: &[u8], has_layers: bool) {
+        if (has_layers || path.ends_with(b"-wal")) && self.is_relevant() {
             self.with_log.extend(without_layers(path).strip_suffix(b"-wal").map(Vec::from));
         }
     }

@@ -124,6 +124,12 @@ impl MemberPurposes {
         is_script
     }
 
+    /// Adds a file that needs no check.
+    pub(crate) fn add_plain_file(&mut self, path: &[u8], has_data: bool) {
+        self.missing_logs.add_possible_log(path, false);
+        self.has_sound_data |= has_data;
+    }
+
     /// Lowers a finding about a member that is no backup. `newest` is the time of the newest member.
     pub(crate) fn excuse(&self, finding: &mut Finding, newest: Option<i64>) {
         let Some(suspect) = finding.location.offset.and_then(|offset| self.suspects.get(&offset)) else { return };

@@ -1,17 +1,13 @@
 //! Computes the digests of the archive file and of its members while the bytes are read.
 
 mod archive;
-mod batch;
 mod content;
 mod legacy;
-mod members;
 
 pub(crate) use archive::hash_source_into;
 pub use archive::{ArchiveDigests, ArchiveHasher, hash_source};
-pub use batch::HashedContent;
 pub use content::ContentHasher;
 pub use legacy::{LegacyAlgorithms, LegacyDigests, LegacyMemberHasher};
-pub use members::{HashingPanicked, MemberHasher};
 
 use veritar_core::hex;
 use veritar_io::Sha256;

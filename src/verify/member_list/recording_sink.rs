@@ -7,13 +7,14 @@ use veritar_core::{Entry, EntryKind, Finding, OtherTimes};
 use veritar_io::Chunk;
 
 use super::recorder::MemberRecorder;
-use crate::digest::{Digests, HashedContent, HashingPanicked, MemberHasher};
+use crate::digest::Digests;
+use crate::queue::{HashedContent, HashingPanicked, MemberQueue};
 
 /// Hashes and records all members. The inner sink gets the same calls as without a recorder.
 pub(crate) struct RecordingSink<S> {
     inner: S,
     recorder: MemberRecorder,
-    hasher: MemberHasher<()>,
+    hasher: MemberQueue<()>,
     /// The size of the holes that may still be hashed. A list is not worth reaching the limit for holes.
     free_hole_bytes: u64,
     /// Whether the content of the current member goes to `hasher`, and whether it goes to `inner`.
@@ -22,7 +23,7 @@ pub(crate) struct RecordingSink<S> {
 }
 
 impl<S> RecordingSink<S> {
-    pub(crate) fn new(inner: S, recorder: MemberRecorder, hasher: MemberHasher<()>, max_hole_bytes: u64) -> Self {
+    pub(crate) fn new(inner: S, recorder: MemberRecorder, hasher: MemberQueue<()>, max_hole_bytes: u64) -> Self {
         Self { inner, recorder, hasher, free_hole_bytes: max_hole_bytes, is_hashed: false, is_passed_on: false }
     }
 

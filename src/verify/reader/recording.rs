@@ -3,9 +3,10 @@
 use veritar_archive::{Sink, WorkerPool};
 
 use super::ArchiveReader;
-use crate::digest::{HashAlgorithms, MemberHasher};
+use crate::digest::HashAlgorithms;
 use crate::error::Error;
 use crate::member_list::{MemberRecorder, RecordingSink};
+use crate::queue::MemberQueue;
 use crate::settle::Settled;
 
 impl ArchiveReader {
@@ -41,7 +42,7 @@ impl ArchiveReader {
         finish: impl FnOnce(S) -> Result<T, E>,
     ) -> Result<Settled<T>, E> {
         let Some(recorder) = self.start_list() else { return Ok(self.walk(sink)?.try_map(finish)?.settle()) };
-        let mut hasher = MemberHasher::new(HashAlgorithms::SHA256, WorkerPool::new(self.threads));
+        let mut hasher = MemberQueue::new(HashAlgorithms::SHA256, WorkerPool::new(self.threads));
         if self.has_mapped_members() {
             hasher.expect_mapped_content();
         }

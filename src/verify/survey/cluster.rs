@@ -102,6 +102,7 @@ pub(super) struct ClusterState {
     pub(super) unlock_keys: Vec<Secret>,
     /// Whether the archive has the files of any Raft log, even of one that is not held.
     has_log: bool,
+    has_large_snapshot: bool,
     /// The result of [`Self::replay`].
     swarm: OnceCell<Result<Option<ReplayedSwarm>, UnreadLog>>,
 }
@@ -133,6 +134,7 @@ impl ClusterState {
         self.held_bytes > MAX_HELD_BYTES
             || self.files.len() >= MAX_FILES
             || self.spool.memory_bytes() > MAX_MEMORY_BYTES
+            || self.has_large_snapshot
     }
 
     pub(super) fn data(&mut self, bytes: &[u8]) {
@@ -162,6 +164,7 @@ impl ClusterState {
             && !self.is_too_large()
         {
             content.append(self.zeros.min(KEPT_ZEROS), &[], &self.spool);
+            self.has_large_snapshot |= path.ends_with(b".snap") && content.bytes > MAX_MEMORY_BYTES;
             self.files.insert(path, content);
         }
     }
@@ -187,9 +190,11 @@ impl ClusterState {
     }
 
     /// Returns a warning if a limit or an error has kept a swarm from being read.
+    /// This does not read the log, and gives the same warning about its size whether or not anything else has.
     pub(super) fn skipped_check(&self) -> Option<SkippedCheck> {
-        match self.swarm().err()? {
-            reason @ (UnreadLog::TooLarge | UnreadLog::TemporaryFile) => {
+        let reason = if self.is_too_large() { UnreadLog::TooLarge } else { *self.swarm.get()?.as_ref().err()? };
+        match reason {
+            UnreadLog::TooLarge | UnreadLog::TemporaryFile => {
                 Some(SkippedCheck::new("the objects and the network settings of the swarm", reason.as_str()))
             }
             // The rules report a locked or damaged log.
@@ -257,9 +262,6 @@ impl ClusterState {
             self.files.iter().filter(move |(path, _)| path.starts_with(&directory)).map(|(_, content)| content)
         };
         if let Some(newest) = files_in(SNAPSHOT_DIRECTORY).next_back() {
-            if newest.bytes > MAX_MEMORY_BYTES {
-                return Err(UnreadLog::TooLarge);
-            }
             let mut snapshot = Vec::with_capacity(newest.bytes);
             let mut reader = self.spool.reader(newest.pieces.clone()).chain(newest.rest.as_slice());
             reader.read_to_end(&mut snapshot).map_err(|_| UnreadLog::TemporaryFile)?;

@@ -1,32 +1,34 @@
 //! Records *early files*, which no rule has asked for yet, but which a later checksum list may name.
 
-use std::collections::VecDeque;
-
 use veritar_core::Entry;
 use veritar_probe::{ArchiveFiles, EarlyFile};
 
 /// The pass through the archive in which an early file is hashed.
-#[derive(Clone, Copy, Default, PartialEq, Eq)]
+#[derive(Clone, Copy, PartialEq, Eq)]
 pub(super) enum Pass {
-    #[default]
     First,
     /// This pass only takes place if a list turns up.
     Second,
 }
 
-/// The early files that are being read or hashed.
-#[derive(Default)]
 pub(super) struct EarlyFiles {
-    /// The files that wait for their SHA-256, in the order of the archive.
-    waiting: VecDeque<EarlyFile>,
+    /// The pass for a file whose digest nothing else needs.
+    usual_pass: Pass,
     current: Option<(EarlyFile, Pass)>,
     /// Finished files, whose memory is reused.
     spare: Vec<EarlyFile>,
 }
 
 impl EarlyFiles {
-    pub(super) fn begin(&mut self, entry: &Entry<'_>, pass: Pass) {
+    pub(super) fn new(usual_pass: Pass) -> Self {
+        Self { usual_pass, current: None, spare: Vec::new() }
+    }
+
+    /// Begins a file, and returns the pass in which it must be hashed.
+    pub(super) fn begin(&mut self, entry: &Entry<'_>, is_needed_now: bool) -> Pass {
+        let pass = if is_needed_now { Pass::First } else { self.usual_pass };
         self.current = Some((self.spare.pop().unwrap_or_default().followed_by(entry), pass));
+        pass
     }
 
     pub(super) fn data(&mut self, bytes: &[u8]) {
@@ -35,22 +37,24 @@ impl EarlyFiles {
         }
     }
 
-    pub(super) fn end(&mut self, is_complete: bool, files: &mut ArchiveFiles) {
-        match self.current.take() {
-            Some((file, Pass::First)) => self.waiting.push_back(file),
-            Some((file, Pass::Second)) if is_complete => {
-                files.add_unhashed_file(&file);
-                self.spare.push(file);
-            }
-            _ => {}
+    /// Returns the current file if it has to wait for its SHA-256.
+    pub(super) fn end(&mut self, is_complete: bool, files: &mut ArchiveFiles) -> Option<EarlyFile> {
+        let (file, pass) = self.current.take()?;
+        if pass == Pass::First {
+            return Some(file);
         }
+        if is_complete {
+            files.add_unhashed_file(&file);
+        }
+        self.spare.push(file);
+        None
     }
 
-    /// Takes the SHA-256 of the oldest waiting file. An incomplete file has none.
-    pub(super) fn add_digest(&mut self, sha256: Option<[u8; 32]>, files: &mut ArchiveFiles) {
-        if let (Some(file), Some(sha256)) = (self.waiting.pop_front(), sha256) {
+    /// Takes the SHA-256 of a file that has waited for it. An incomplete file has none.
+    pub(super) fn add_digest(&mut self, file: EarlyFile, sha256: Option<[u8; 32]>, files: &mut ArchiveFiles) {
+        if let Some(sha256) = sha256 {
             files.add_early_file(&file, &sha256);
-            self.spare.push(file);
         }
+        self.spare.push(file);
     }
 }

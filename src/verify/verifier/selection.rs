@@ -7,7 +7,7 @@ use veritar_core::{Entry, EntryKind};
 use veritar_io::Chunk;
 use veritar_probe::is_named_like_list;
 
-use super::{Verified, Verifier};
+use super::{Pipeline, Verified, Verifier};
 use crate::error::Error;
 
 /// Says when the members are hashed for the checksum lists among them. Few archives have such a list.
@@ -19,7 +19,7 @@ pub(crate) enum ListComparison {
 }
 
 pub(crate) struct SelectionVerifier<'s> {
-    verifier: Verifier<'s>,
+    verifier: Pipeline<'s, 's>,
     /// Whether the verifier receives the current member.
     is_checked: bool,
     /// The size of the holes that the verifier may still receive. Unlike writing them, checking them takes time.
@@ -32,7 +32,7 @@ impl<'s> SelectionVerifier<'s> {
             verifier.compare_any_list();
         }
         verifier.secret_members.is_skipped = true;
-        Self { hole_bytes: verifier.limits.hole_bytes, verifier, is_checked: false }
+        Self { hole_bytes: verifier.limits.hole_bytes, verifier: Pipeline::new(verifier, None), is_checked: false }
     }
 
     /// Begins a member, and returns whether its content is needed.
@@ -41,9 +41,10 @@ impl<'s> SelectionVerifier<'s> {
         if self.is_checked {
             self.verifier.entry(entry);
         } else {
-            self.verifier.inventory.count(entry);
+            let mut verifier = self.verifier.verifier();
+            verifier.verified.inventory.count(entry);
             if entry.kind != EntryKind::Directory {
-                self.verifier.evaluator.add_unselected_file();
+                verifier.evaluator.add_unselected_file();
             }
         }
         self.is_checked

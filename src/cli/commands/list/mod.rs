@@ -22,7 +22,7 @@ use veritar_io::ArchivePath;
 use veritar_report::{FileLocator, Listed, Lister, ListingColumns, ListingError, ListingFormat, ListingSelection};
 use veritar_rule::ExtractionCheck;
 use veritar_verify::{
-    ArchiveReader, FoundArchives, HashAlgorithms, InnerListing, LegacyAlgorithms, LegacyMemberHasher, MemberHasher,
+    ArchiveReader, FoundArchives, HashAlgorithms, InnerListing, LegacyAlgorithms, LegacyMemberHasher, MemberQueue,
     ReadOptions, Reliance, assess_members,
 };
 
@@ -282,7 +282,7 @@ fn list_members(
     // There is no reader if the members come from a stored list.
     let new_lister = |reader: Option<&ArchiveReader>| {
         let must_hash = reader.is_some() && hashes.any();
-        let mut hasher = must_hash.then(|| MemberHasher::new(hashes, WorkerPool::new(hashing_threads)));
+        let mut hasher = must_hash.then(|| MemberQueue::new(hashes, WorkerPool::new(hashing_threads)));
         if let Some(hasher) = hasher.as_mut()
             && reader.is_some_and(ArchiveReader::has_mapped_members)
         {

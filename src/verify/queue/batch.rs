@@ -1,0 +1,221 @@
+//! Collects small members, so that one worker can hash and check many of them at once.
+
+use std::collections::VecDeque;
+use std::ops::Range;
+use std::sync::mpsc::Receiver;
+
+use bytes::Bytes;
+use veritar_io::{LaneGain, Sha256};
+
+use crate::digest::{DigestHasher, Digests, HashAlgorithms};
+
+const MIB: usize = 1 << 20;
+
+/// A batch is full when it has this many members.
+const MAX_MEMBERS: usize = 512;
+
+/// It is also full when the values of its members with a job have this size.
+const MAX_JOB_BYTES: usize = 512 << 10;
+
+/// The memory that a batched member uses in addition to its content. If the input is a pipe, the content is a slice of
+/// a larger buffer. That buffer also holds the header and padding of the member, and is only freed with the slice.
+const BUFFERED_HEADER_BYTES: usize = 1 << 10;
+
+/// Lanes are only full if a batch has many members of similar sizes. But a large batch of decoded content takes memory,
+/// and leaves the processor's cache before it is hashed.
+#[derive(Debug, Clone, Copy)]
+pub(super) struct BatchSize {
+    /// Larger members are hashed alone, while they arrive.
+    pub(super) member_bytes: u64,
+    /// A batch is full at this size.
+    pub(super) bytes: usize,
+    /// The part of the workers' budget that a batch takes. Each worker has 4 MiB.
+    pub(super) charged_bytes: usize,
+}
+
+impl BatchSize {
+    const SMALL: Self = Self { member_bytes: 1 << 20, bytes: MIB, charged_bytes: MIB };
+
+    pub(super) fn for_stream() -> Self {
+        match LaneGain::detect() {
+            LaneGain::Large => Self { bytes: 10 * MIB, charged_bytes: 4 * MIB, ..Self::SMALL },
+            LaneGain::Small | LaneGain::None => Self::SMALL,
+        }
+    }
+
+    pub(super) fn for_mapped_file() -> Self {
+        match LaneGain::detect() {
+            LaneGain::Large | LaneGain::Small => Self { member_bytes: 3 << 20, bytes: 32 * MIB, ..Self::SMALL },
+            LaneGain::None => Self::SMALL,
+        }
+    }
+}
+
+/// The content of a member that will be hashed.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub struct HashedContent {
+    /// The size of the content.
+    pub bytes: u64,
+    /// If this is set, [`Digests::sha256_before_trailer`] is also computed. It omits this many bytes at the end.
+    pub trailer_bytes: Option<u64>,
+}
+
+impl HashedContent {
+    /// Describes content of `bytes` bytes that has no trailer.
+    #[must_use]
+    pub fn new(bytes: u64) -> Self {
+        Self { bytes, trailer_bytes: None }
+    }
+
+    pub(super) fn hasher(self, hashes: HashAlgorithms) -> DigestHasher {
+        match self.trailer_bytes {
+            Some(trailer) => DigestHasher::with_prefix(hashes, self.bytes.saturating_sub(trailer)),
+            None => DigestHasher::new(hashes),
+        }
+    }
+
+    pub(super) fn hash(self, hashes: HashAlgorithms, pieces: &[Bytes]) -> Digests {
+        let mut hasher = self.hasher(hashes);
+        for piece in pieces.iter() {
+            hasher.update(piece);
+        }
+        hasher.finish()
+    }
+}
+
+/// Work that a worker does for a member. It keeps its own result.
+pub trait Job: Send + 'static {
+    /// Does the work.
+    fn run(&mut self);
+}
+
+/// The type of the jobs in a queue that only computes digests.
+pub enum NoJob {}
+
+impl Job for NoJob {
+    fn run(&mut self) {}
+}
+
+/// A member in the queue.
+pub(super) struct Member<T> {
+    pub(super) value: T,
+    /// The memory that `value` uses.
+    pub(super) value_bytes: usize,
+    pub(super) has_job: bool,
+    pub(super) digests: MemberDigests,
+}
+
+pub(super) enum MemberDigests {
+    /// A member has no digests if it has no content or is incomplete. A small one gets them when its batch runs.
+    Known(Option<Digests>),
+    /// The member is large, and a worker may still be hashing it.
+    Awaited(Receiver<Digests>),
+}
+
+/// Members that follow each other, and that one worker processes. The first one has content to hash, or a job.
+pub(super) struct Batch<T, J> {
+    members: Vec<Member<T>>,
+    /// The jobs lie side by side, so that the processor can load them ahead.
+    pub(super) jobs: Vec<J>,
+    contents: Vec<BatchedContent>,
+    /// The content of all members in order, so that a member needs no allocation of its own.
+    pieces: Vec<Bytes>,
+    /// The memory that `pieces` hold.
+    pub(super) hashed_bytes: usize,
+    job_bytes: usize,
+}
+
+/// The content of a small member.
+struct BatchedContent {
+    /// The position of the member in [`Batch::members`].
+    member: usize,
+    content: HashedContent,
+    /// The position of the content in [`Batch::pieces`].
+    pieces: Range<usize>,
+}
+
+/// A batch that has run.
+pub(super) struct FinishedBatch<T, J> {
+    pub(super) members: VecDeque<Member<T>>,
+    pub(super) jobs: VecDeque<J>,
+}
+
+impl<T, J> Default for FinishedBatch<T, J> {
+    fn default() -> Self {
+        Self { members: VecDeque::new(), jobs: VecDeque::new() }
+    }
+}
+
+impl<T, J> Default for Batch<T, J> {
+    fn default() -> Self {
+        let (members, jobs, contents, pieces) = Default::default();
+        Self { members, jobs, contents, pieces, hashed_bytes: 0, job_bytes: 0 }
+    }
+}
+
+impl<T, J: Job> Batch<T, J> {
+    /// Returns an empty batch with room for as much as this one has.
+    pub(super) fn with_same_capacity(&self) -> Self {
+        let room = |length: usize| length + length / 8;
+        Self {
+            members: Vec::with_capacity(room(self.members.len())),
+            jobs: Vec::with_capacity(room(self.jobs.len())),
+            contents: Vec::with_capacity(room(self.contents.len())),
+            pieces: Vec::with_capacity(room(self.pieces.len())),
+            ..Self::default()
+        }
+    }
+
+    /// Takes the `pieces` of the member that is added next, and returns the placeholder for its digests.
+    pub(super) fn add_content(&mut self, content: HashedContent, pieces: &mut Vec<Bytes>) -> MemberDigests {
+        self.hashed_bytes += pieces.iter().map(Bytes::len).sum::<usize>() + BUFFERED_HEADER_BYTES;
+        let start = self.pieces.len();
+        self.pieces.append(pieces);
+        self.contents.push(BatchedContent { member: self.members.len(), content, pieces: start..self.pieces.len() });
+        MemberDigests::Known(None)
+    }
+
+    pub(super) fn add(&mut self, member: Member<T>) {
+        if member.has_job {
+            self.job_bytes += member.value_bytes;
+        }
+        self.members.push(member);
+    }
+
+    pub(super) fn has_work(&self) -> bool {
+        !self.members.is_empty() || !self.contents.is_empty() || !self.jobs.is_empty()
+    }
+
+    pub(super) fn is_full(&self, size: BatchSize) -> bool {
+        self.hashed_bytes >= size.bytes || self.job_bytes >= MAX_JOB_BYTES || self.members.len() >= MAX_MEMBERS
+    }
+
+    /// Hashes the members, and runs their jobs.
+    pub(super) fn run(self, hashes: HashAlgorithms) -> FinishedBatch<T, J> {
+        let Self { mut members, mut jobs, contents, pieces, .. } = self;
+        let pieces_of = |batched: &BatchedContent| &pieces[batched.pieces.clone()];
+        let needs_one_sha256 =
+            |batched: &&BatchedContent| batched.content.trailer_bytes.map_or(hashes.sha256, |trailer| trailer == 0);
+        let (together, alone): (Vec<_>, Vec<_>) = contents.iter().partition(needs_one_sha256);
+        let messages: Vec<&[Bytes]> = together.iter().map(|batched| pieces_of(batched)).collect();
+
+        for (batched, sha256) in together.into_iter().zip(Sha256::of_each(&messages)) {
+            let blake3 = || {
+                let only_blake3 = HashAlgorithms { sha256: false, blake3: true };
+                HashedContent::new(batched.content.bytes).hash(only_blake3, pieces_of(batched)).blake3
+            };
+            let digests = Digests {
+                sha256: Some(sha256),
+                blake3: if hashes.blake3 { blake3() } else { None },
+                sha256_before_trailer: batched.content.trailer_bytes.and(Some(sha256)),
+            };
+            members[batched.member].digests = MemberDigests::Known(Some(digests));
+        }
+        for batched in alone {
+            let digests = batched.content.hash(hashes, pieces_of(batched));
+            members[batched.member].digests = MemberDigests::Known(Some(digests));
+        }
+        jobs.iter_mut().for_each(J::run);
+        FinishedBatch { members: members.into(), jobs: jobs.into() }
+    }
+}
