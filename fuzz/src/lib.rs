@@ -2,6 +2,7 @@
 //! panics if the property does not hold. Random numbers are derived from the input, so that crashes can be reproduced.
 
 mod age;
+mod batches;
 mod bbolt;
 mod checksums;
 mod compressed;
@@ -53,6 +54,7 @@ pub const TARGETS: &[Target] = &[
     Target::new("openssl", openssl::openssl, openssl::seeds),
     Target::new("age", age::age, age::seeds),
     Target::new("verify_archive", verify::verify_archive, verify::seeds),
+    Target::new("batches", batches::batches, batches::seeds),
     Target::new("salvage", salvage::salvage, seeds::whole_corpus),
     Target::new("par2", par2::par2, par2::seeds),
     Target::new("sql_dump", sql::sql_dump, sql::seeds),
