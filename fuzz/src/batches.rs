@@ -174,6 +174,7 @@ impl Builder {
 fn spoiled(mut content: Vec<u8>, variant: u8) -> Vec<u8> {
     let length = content.len();
     match variant % 16 {
+        _ if length < 5 => {}
         13 => content[length / 2] ^= 1,
         14 => content[length - 4] ^= 1,
         15 => content.truncate(length - 5),
