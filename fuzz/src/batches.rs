@@ -112,7 +112,7 @@ impl Builder {
             5 => self.file(&format!("log/{number}.gz"), &gzip(&self.expanding(variant))),
             6 => {
                 let inner = Tarball::default().file("a.1.gz", &gzip(&text)).file("b", &text).end();
-                let suffix = if variant % 2 == 0 { "gz" } else { "tar.gz" };
+                let suffix = if variant.is_multiple_of(2) { "gz" } else { "tar.gz" };
                 self.file(&format!("inner/{number}.{suffix}"), &spoiled(gzip(&inner), variant));
             }
             7 => {

@@ -80,7 +80,9 @@ fn leftovers_are_removed_from_a_file_server_that_changes_their_owner() {
     fs::write(&partial, "half").unwrap();
     let owner = fs::metadata(&partial).unwrap().uid();
     let leftovers = TargetDirectory::lock(target.path()).map(|folder| folder.leftovers().to_vec());
-    let left = names(target.path());
+    let mut left = names(target.path());
+    // FUSE closes files in the background, and keeps a deleted one under this name until then.
+    left.retain(|name| !name.starts_with(".fuse_hidden"));
     assert!(tool("umount").arg(target.path()).status().unwrap().success());
     let leftovers = leftovers.unwrap();
     assert_eq!((owner, leftovers.len(), leftovers[0].kept), (NOBODY, 1, None));
