@@ -213,7 +213,7 @@ impl<'a> BackupCollection<'a> {
         }
 
         let verified = std::mem::take(&mut self.verified).into_values();
-        let mut records = Vec::new();
+        let mut records = Vec::with_capacity(verified.len() + reported.len() + self.cold.len());
         for record in verified.chain(reported.into_values().map(|(_, record)| record)) {
             records.push(sources.summary_of(self.packed.push(record)?));
         }

@@ -39,7 +39,7 @@ pub(super) struct Spare {
     pub(super) standing: Standing,
 }
 
-/// What the user expects of a spare.
+/// Determines how the findings of a spare affect the verdict.
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub(super) enum Standing {
     /// It has a table of its own, so its errors count.
@@ -69,7 +69,7 @@ struct Claim {
     /// A single backup was not compared with any other.
     is_single: bool,
     newest: Reverse<Option<Timestamp>>,
-    /// Of two copies, the same one is always used.
+    /// This breaks ties between copies, so that every audit chooses the same one.
     record: Reverse<Option<usize>>,
 }
 

@@ -351,13 +351,18 @@ fn grouped_by<'a>(
     let described: Vec<BackupFile<'_>> = files.iter().map(describe).collect();
     let member = |dated: DatedBackup| Some(Member { file: *files.get(dated.index)?, dated });
     let all = grouping.series(&described, options.restore_time).into_iter();
-    all.map(|series| Group {
-        name: series.key,
-        inferred_names: series.inferred_keys,
-        members: series.backups.into_iter().filter_map(member).collect(),
-        is_declared: series.is_declared,
-        has_times_of_copy: series.has_times_of_copy,
-        ..Group::default()
+    all.map(|series| {
+        // An audit may have thousands of series with one file, and `collect` would reserve room for four in each.
+        let mut members = Vec::with_capacity(series.backups.len());
+        members.extend(series.backups.into_iter().filter_map(member));
+        Group {
+            name: series.key,
+            inferred_names: series.inferred_keys,
+            members,
+            is_declared: series.is_declared,
+            has_times_of_copy: series.has_times_of_copy,
+            ..Group::default()
+        }
     })
     .collect()
 }

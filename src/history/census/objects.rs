@@ -20,7 +20,7 @@ use super::place::joined;
 const SWARM: &str = "swarm";
 const REPOSITORIES: &str = "registry/repositories";
 
-/// What the rows of a product's table are.
+/// The type of object that each row of a product's table describes.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "lowercase")]
 pub enum ObjectKind {

@@ -17,7 +17,7 @@ pub(crate) struct TagCounter {
     has_settings: bool,
     /// The rows of tags, according to the headers.
     rows: u64,
-    /// Those that were probed, and either name their repository or are marked as deleted.
+    /// The number of probed rows that name their repository or are marked as deleted.
     understood_rows: u64,
 }
 

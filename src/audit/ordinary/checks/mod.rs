@@ -56,7 +56,7 @@ struct Ordinary;
 /// Everything that must be known about a series that is ready.
 struct Evidence(Intact, Recent, UsualSize, Ordinary);
 
-/// What a series is checked as.
+/// Says whether a series stands alone or is the part of a cluster.
 #[derive(Clone, Copy)]
 pub(crate) enum Role<'a> {
     /// It belongs to no cluster, although there may be a sign that it should.

@@ -26,7 +26,7 @@ const CODES_OF_PARTS: [(&Code, &Code); 3] = [
 /// The tables of DTR that `--ignore-scan-data` and `--ignore-events-table` leave empty.
 const TEMPORARY_TABLES: [&str; 4] = ["scanned_images", "scanned_layers", "layer_vuln_overrides", "events"];
 
-/// What the rest of the cluster shows about the series of a part.
+/// The facts about the rest of the cluster that the checks of a part's series need.
 #[derive(Clone, Copy)]
 pub(crate) struct PartContext<'a> {
     pub(crate) kind: PartKind,
