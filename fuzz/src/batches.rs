@@ -1,5 +1,5 @@
 //! Compares the pipeline of a verification, which checks small members later and on other threads, with a verification
-//! that checks each member while it is read.
+//! that checks each member while it is read, and applies the patterns of the rules to each without a plan.
 //!
 //! The input is a recipe, because a mutated tar seldom has hundreds of intact members. Its first bytes choose the
 //! options, and each further group of bytes adds a run of members.
@@ -21,9 +21,8 @@ use crate::seeds::Seeds;
 const OPTION_BYTES: usize = 4;
 const MAX_RUNS: usize = 24;
 const MAX_MEMBERS: usize = 6000;
-const KINDS: u8 = 12;
+const KINDS: u8 = 16;
 
-const REGISTRY: &str = "docker/registry/v2";
 const TABLES: &str = "dtr-backup-v2.9.4/rethink";
 
 pub(crate) fn batches(data: &[u8]) {
@@ -78,6 +77,7 @@ fn verification(source: Box<dyn Source>, choices: [u8; OPTION_BYTES], threads: u
         4 => limits.references = value,
         5 => limits.findings_per_code = value % 4 + 1,
         6 => limits.nested_archives = value % 2,
+        7 => limits.roots = value % 4,
         _ => {}
     }
     let survey = SurveyRequest { streams_all_members: streams, ..SurveyRequest::default() };
@@ -90,6 +90,8 @@ struct Builder {
     tarball: Tarball,
     members: usize,
     rows: usize,
+    /// The directory around the registry and the other backups that can be anywhere.
+    root: String,
     /// The path and the SHA-256 of the last file.
     last: (String, String),
 }
@@ -97,7 +99,7 @@ struct Builder {
 impl Builder {
     /// Adds a member of this `kind`, or the few that belong together. A `variant` of 0 is always intact.
     fn add(&mut self, kind: u8, variant: u8) {
-        let number = self.members;
+        let (number, root, registry) = (self.members, self.root.clone(), self.registry());
         let text = format!("line {number}\n").repeat(usize::from(variant % 4) + 1).into_bytes();
         match kind {
             0 | 1 => {
@@ -115,16 +117,28 @@ impl Builder {
                 let suffix = if variant.is_multiple_of(2) { "gz" } else { "tar.gz" };
                 self.file(&format!("inner/{number}.{suffix}"), &spoiled(gzip(&inner), variant));
             }
-            7 => {
-                self.members += 1;
-                let directory = format!("{REGISTRY}/repositories/a/_manifests/tags/{number}/");
-                self.tarball = std::mem::take(&mut self.tarball).directory(&directory);
-            }
+            7 => self.directory(&format!("{registry}/repositories/a/_manifests/tags/{number}/")),
             8 => self.file(&format!("large/{number}"), &vec![b'y'; usize::from(variant % 3) << 16]),
             9 => self.file("SHA256SUMS", &spoiled(format!("{}  {}\n", self.last.1, self.last.0).into_bytes(), variant)),
             10 => self.file(&format!("{}-wal.gz", self.last.0), &gzip(&text)),
+            11 => self.root = format!("host{}/", variant % 8),
+            12 => {
+                let name = if variant % 8 == 7 { format!("._{}", self.rows) } else { self.rows.to_string() };
+                self.rows += 1;
+                self.file(&format!("{TABLES}/properties/{name}"), if variant.is_multiple_of(2) { b"{}" } else { b"" });
+            }
+            13 => self.directory(&format!("{registry}/blobs/sha256/{:02x}/{}/", number % 5, sha256(&text))),
+            14 => {
+                // The third path shows that the others are no image layout, which ends their probes.
+                let directory = ["blobs/sha256", "blobs/sha256", "repositories", "base/1"][usize::from(variant % 4)];
+                self.file(&format!("{root}{directory}/{}", sha256(&text)), &spoiled(text, variant / 4));
+            }
             _ => self.file(&format!("plain/{}", number % 200), &text),
         }
+    }
+
+    fn registry(&self) -> String {
+        format!("{}docker/registry/v2", self.root)
     }
 
     /// Returns up to 2 MiB that compress well. Only the first members get that much, so that a run stays short.
@@ -144,17 +158,22 @@ impl Builder {
         let (config_part, layer_part) = (part("config.v1+json", &config), part("layer.v1.tar+gzip", &layer));
         let manifest = format!(r#"{{"schemaVersion":2,"config":{config_part},"layers":[{layer_part}]}}"#).into_bytes();
 
-        let tag = self.members;
+        let (tag, registry) = (self.members, self.registry());
         for blob in [&layer, &config, &manifest] {
             let digest = sha256(blob);
             let place = if blob == &manifest { "_manifests/revisions" } else { "_layers" };
             let link = format!("sha256:{digest}").into_bytes();
             let content = spoiled(blob.clone(), variant / 16);
-            self.file(&format!("{REGISTRY}/blobs/sha256/{}/{digest}/data", &digest[..2]), &content);
-            self.file(&format!("{REGISTRY}/repositories/a/{place}/sha256/{digest}/link"), &link);
+            self.file(&format!("{registry}/blobs/sha256/{}/{digest}/data", &digest[..2]), &content);
+            self.file(&format!("{registry}/repositories/a/{place}/sha256/{digest}/link"), &link);
         }
         let link = format!("sha256:{}", sha256(&manifest));
-        self.file(&format!("{REGISTRY}/repositories/a/_manifests/tags/{tag}/current/link"), link.as_bytes());
+        self.file(&format!("{registry}/repositories/a/_manifests/tags/{tag}/current/link"), link.as_bytes());
+    }
+
+    fn directory(&mut self, path: &str) {
+        self.members += 1;
+        self.tarball = std::mem::take(&mut self.tarball).pax(&[("path", path)]).directory("x/");
     }
 
     fn file(&mut self, path: &str, content: &[u8]) {

@@ -51,8 +51,6 @@
 //!   both chains of headers, and names the members that only one of them reaches. `tar/misplaced.rs` reports fields
 //!   that some programs use and others ignore. A mutation test extracts randomly changed archives with GNU tar, bsdtar
 //!   and Python to find more such differences.
-//! - The threads of a [`WorkerPool`] sleep while they are idle. A spinning pool would take a tenth of the processor
-//!   time away from the threads that decompress.
 //! - An SQLite database that is in use is packed without locks, so that its writer is never blocked. The database is
 //!   read before its log, and both are read again unless the log covers every change made in between
 //!   ([`DatabaseSnapshot`]). It would not be enough to check the copy afterwards, because a mixture of old and new

@@ -54,7 +54,7 @@ impl Probe for DigestProbe {
             offset: None,
         };
         let mut result = ProbeResult::default();
-        result.expected_digest = self.expected.map(|sha256| ExpectedDigest { sha256, on_mismatch });
+        result.expected_digest = self.expected.map(|sha256| Box::new(ExpectedDigest { sha256, on_mismatch }));
         result.defines_digest = true;
         let size = Some(self.bytes);
         result.evidence.push(self.definition(size));

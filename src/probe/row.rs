@@ -1,5 +1,7 @@
 //! Runs probes on small members in one call, on any thread.
 
+use std::sync::Arc;
+
 use veritar_core::{Limits, to_u64};
 
 use crate::json::JsonRows;
@@ -32,14 +34,20 @@ impl RowProbe {
     }
 
     /// Checks the whole `content` of the member with this normalised `path`.
-    pub fn check(&self, path: &[u8], content: &[u8], limits: &Limits) -> ProbeResult {
+    pub fn check(&self, path: &[u8], content: &[u8], limits: &Limits) -> Arc<ProbeResult> {
         match &self.0 {
-            Kind::Json(rows) => rows.check(path, content),
+            Kind::Json(rows) => {
+                let mut shared = Arc::<ProbeResult>::default();
+                if let Some(result) = Arc::get_mut(&mut shared) {
+                    rows.check(path, content, result);
+                }
+                shared
+            }
             Kind::Registry(ProbeSpec { kind, settings, .. }) => {
                 let size = to_u64(content.len());
                 let mut probe = (kind.start)(&ProbeInput { path, size, settings, limits, restore_time: None });
                 probe.update(content);
-                probe.finish()
+                Arc::new(probe.finish())
             }
         }
     }

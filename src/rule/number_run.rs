@@ -32,7 +32,11 @@ impl SequenceGroups {
     }
 
     pub(crate) fn number(self, path: &[u8], found: &CaptureLocations) -> Option<u64> {
-        std::str::from_utf8(group(path, found, self.number)?).ok()?.parse().ok()
+        let text = group(path, found, self.number)?;
+        let digits = text.strip_prefix(b"+").unwrap_or(text);
+        let add_digit =
+            |number: u64, digit: &u8| number.checked_mul(10)?.checked_add(char::from(*digit).to_digit(10)?.into());
+        digits.iter().try_fold(0, add_digit).filter(|_| !digits.is_empty())
     }
 }
 

@@ -3,12 +3,12 @@
 //! The rules for Harbor describe the registry inside it, and so do the rules for a plain registry. That is one backup
 //! seen in two ways, whereas a Swarm and a database in one archive are two backups.
 
-use std::collections::HashSet;
+use rustc_hash::FxHashSet;
 
 /// The pairs of rule sets, identified by index, that have matched the same member.
 #[derive(Debug, Default)]
 pub(crate) struct Overlaps {
-    pairs: HashSet<(usize, usize)>,
+    pairs: FxHashSet<(usize, usize)>,
     /// The rule sets of the previous member. The next member usually has the same ones, and then adds no new pair.
     previous: Vec<usize>,
 }
@@ -19,11 +19,11 @@ impl Overlaps {
         if sets.clone().eq(self.previous.iter().copied()) {
             return;
         }
-        self.previous = sets.collect();
-        let mut distinct = self.previous.clone();
-        distinct.dedup();
-        for first in &distinct {
-            self.pairs.extend(distinct.iter().map(|second| (*first, *second)));
+        self.previous.clear();
+        self.previous.extend(sets);
+        let distinct = || self.previous.chunk_by(usize::eq).map(|equal| equal[0]);
+        for first in distinct() {
+            self.pairs.extend(distinct().map(|second| (first, second)));
         }
     }
 

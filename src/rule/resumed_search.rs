@@ -21,6 +21,17 @@ pub(crate) struct ResumedSearch {
     last_path: Vec<u8>,
     /// The start, and each place in `last_path` at which the state has changed.
     steps: Vec<Step>,
+    /// The expressions with a match that ends with `last_path`.
+    matched_at_end: ExpressionBits,
+}
+
+/// The result for one path.
+#[derive(Clone, Copy)]
+pub(crate) struct Found {
+    pub(crate) matched: ExpressionBits,
+    /// The expressions whose matches may differ from those in the previous path. All matches of the others lie in the
+    /// prefix that both paths share.
+    pub(crate) changed: ExpressionBits,
 }
 
 #[derive(Clone, Copy)]
@@ -28,6 +39,8 @@ struct Step {
     /// The number of bytes that were read.
     read: usize,
     state: LazyStateID,
+    /// The expressions that have matched at this place, and those that have matched so far.
+    matched_here: ExpressionBits,
     matched: ExpressionBits,
 }
 
@@ -41,23 +54,29 @@ impl ResumedSearch {
             thompson::Config::new().utf8(false).which_captures(WhichCaptures::None).nfa_size_limit(Some(MAX_BYTES));
         let config = DFA::config().match_kind(MatchKind::All);
         let automaton = DFA::builder().configure(config).syntax(syntax).thompson(states).build_many(texts).ok()?;
-        Some(Self { cache: automaton.create_cache(), automaton, last_path: Vec::new(), steps: Vec::new() })
+        let cache = automaton.create_cache();
+        Some(Self { automaton, cache, last_path: Vec::new(), steps: Vec::new(), matched_at_end: 0 })
     }
 
     /// Returns the expressions that match `path`, or `None` if the automaton gives up.
-    pub(crate) fn matches(&mut self, path: &[u8]) -> Option<ExpressionBits> {
+    pub(crate) fn matches(&mut self, path: &[u8]) -> Option<Found> {
         let shared = shared_bytes(&self.last_path, path);
         self.last_path.truncate(shared);
         self.last_path.extend_from_slice(&path[shared..]);
-        while self.steps.pop_if(|step| step.read > shared).is_some() {}
+        let mut changed = if self.steps.is_empty() { ExpressionBits::MAX } else { 0 };
+        changed |= std::mem::take(&mut self.matched_at_end);
+        while let Some(step) = self.steps.pop_if(|step| step.read > shared) {
+            changed |= step.matched_here;
+        }
 
-        let clear_count = self.cache.clear_count();
+        let (clear_count, kept_steps) = (self.cache.clear_count(), self.steps.len());
         let matched = self.resume(path, shared);
+        changed |= self.steps[kept_steps..].iter().fold(self.matched_at_end, |bits, step| bits | step.matched_here);
         // A full cache is cleared, which invalidates all states so far.
         if matched.is_none() || self.cache.clear_count() != clear_count {
             self.steps.clear();
         }
-        matched
+        Some(Found { matched: matched?, changed })
     }
 
     fn resume(&mut self, path: &[u8], shared: usize) -> Option<ExpressionBits> {
@@ -65,7 +84,7 @@ impl ResumedSearch {
             Some(step) => Step { read: shared, ..*step },
             None => {
                 let state = self.automaton.start_state_forward(&mut self.cache, &Input::new(path)).ok()?;
-                self.steps.push(Step { read: 0, state, matched: 0 });
+                self.steps.push(Step { read: 0, state, matched_here: 0, matched: 0 });
                 self.steps[0]
             }
         };
@@ -78,10 +97,12 @@ impl ResumedSearch {
             }
             let Some(byte) = path.get(step.read) else {
                 let end = self.automaton.next_eoi_state(&mut self.cache, step.state).ok()?;
-                return Some(step.matched | self.matches_of(end));
+                self.matched_at_end = self.matches_of(end);
+                return Some(step.matched | self.matched_at_end);
             };
             step.state = self.automaton.next_state(&mut self.cache, step.state, *byte).ok()?;
-            step.matched |= self.matches_of(step.state);
+            step.matched_here = self.matches_of(step.state);
+            step.matched |= step.matched_here;
             step.read += 1;
             self.steps.push(step);
         }
@@ -122,7 +143,7 @@ mod tests {
                 path += &suffix;
                 let expected = (0..TEXTS.len()).filter(|index| expressions[*index].is_match(path.as_bytes()));
                 let expected = expected.map(|index| 1 << index).sum();
-                prop_assert_eq!(search.matches(path.as_bytes()), Some(expected), "{:?}", path);
+                prop_assert_eq!(search.matches(path.as_bytes()).map(|found| found.matched), Some(expected), "{:?}", path);
             }
         }
     }

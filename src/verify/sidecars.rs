@@ -117,7 +117,7 @@ struct WantedFile {
     path: Vec<u8>,
 }
 
-fn wanted_files(evaluator: &RuleEvaluator, archive: &ArchivePath, is_complete: bool) -> Vec<WantedFile> {
+fn wanted_files(evaluator: &mut RuleEvaluator, archive: &ArchivePath, is_complete: bool) -> Vec<WantedFile> {
     let wanted = evaluator.sidecar_patterns(is_complete);
     // If the rules ask by pattern instead of by exact name, the directory must be listed.
     let Some(paths) = wanted.names() else {

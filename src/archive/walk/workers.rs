@@ -1,56 +1,38 @@
-//! A pool of threads that work in parallel to the walk, with a bound on the memory that queued jobs hold.
+//! Runs jobs on rayon in parallel to the walk, with a bound on the memory that queued jobs hold.
 
-use std::collections::VecDeque;
 use std::panic::{AssertUnwindSafe, catch_unwind};
-use std::sync::{Arc, Condvar, Mutex, MutexGuard, PoisonError};
+use std::sync::{Arc, Condvar, Mutex, MutexGuard, OnceLock, PoisonError};
 use std::thread::JoinHandle;
+
+use rayon::{ThreadPool, ThreadPoolBuilder};
 
 /// Bytes that queued jobs may hold for each worker: enough for the job it runs and the next one.
 const QUEUED_BYTES: usize = 4 << 20;
+/// rayon starts all threads at once. One reader cannot keep more than this many busy.
+const MAX_THREADS: usize = 32;
 
-/// A pool of workers that sleep while idle. A pool that spins while idle takes a tenth of the processor from the
-/// threads that decrypt and decompress.
+/// The workers for one archive. Clones share their threads.
 #[derive(Clone)]
 pub struct WorkerPool {
-    threads: Arc<Threads>,
+    count: usize,
+    /// The first job starts the threads, so a small archive needs none.
+    threads: Arc<OnceLock<Threads>>,
     budget: MemoryBudget,
 }
 
-type QueuedJob = Box<dyn FnOnce() + Send>;
-
-/// The threads, joined when the last handle to the pool is dropped.
 struct Threads {
-    queue: Arc<JobQueue>,
-    /// A thread is only started when there are more jobs than idle threads, so a small archive needs none.
-    handles: Mutex<Vec<JoinHandle<()>>>,
-    max: usize,
-}
-
-#[derive(Default)]
-struct JobQueue {
-    state: Mutex<QueueState>,
-    changed: Condvar,
-}
-
-#[derive(Default)]
-struct QueueState {
-    jobs: VecDeque<QueuedJob>,
-    idle_threads: usize,
-    is_closed: bool,
+    /// It is `None` if the system has refused a thread.
+    pool: Option<ThreadPool>,
+    handles: Vec<JoinHandle<()>>,
 }
 
 impl WorkerPool {
-    /// Creates a pool of up to `threads` workers. Returns `None` for one thread or fewer, in which case the caller does
-    /// the work itself.
+    /// Creates a pool of `threads` workers. Returns `None` for one thread or fewer, in which case the caller does the
+    /// work itself.
     #[must_use]
     pub fn new(threads: usize) -> Option<Self> {
-        if threads <= 1 {
-            return None;
-        }
-        Some(Self {
-            threads: Arc::new(Threads { queue: Arc::default(), handles: Mutex::default(), max: threads }),
-            budget: MemoryBudget::new(threads.saturating_mul(QUEUED_BYTES)),
-        })
+        let budget = MemoryBudget::new(threads.saturating_mul(QUEUED_BYTES));
+        (threads > 1).then(|| Self { count: threads, threads: Arc::default(), budget })
     }
 
     /// The bound on the memory of queued jobs.
@@ -62,77 +44,40 @@ impl WorkerPool {
     /// Queues `job`; jobs start in the order they were queued. If a job panics, the pool keeps running, and the caller
     /// must detect the missing result.
     pub fn spawn(&self, job: impl FnOnce() + Send + 'static) {
-        let mut queue = self.threads.queue.lock();
-        queue.jobs.push_back(Box::new(job));
-        let is_thread_missing = queue.jobs.len() > queue.idle_threads;
-        drop(queue);
-        self.threads.queue.changed.notify_one();
-        if is_thread_missing && !self.threads.start(&self.budget) {
-            // No thread could be started, so the caller does the work.
-            // The closure releases the lock before the job runs, because the job may queue another one.
-            let next_job = || self.threads.queue.lock().jobs.pop_front();
-            while let Some(job) = next_job() {
-                run(job, &self.budget);
+        let budget = self.budget.clone();
+        let run = move || {
+            if catch_unwind(AssertUnwindSafe(job)).is_err() {
+                // The job has not refunded its memory, so the walk would otherwise wait for that memory forever.
+                budget.lift();
             }
+        };
+        match &self.threads.get_or_init(|| Threads::start(self.count.min(MAX_THREADS))).pool {
+            Some(pool) => pool.spawn_fifo(run),
+            None => run(),
         }
     }
 }
 
 impl Threads {
-    /// Starts another thread unless the maximum has been reached. The system may refuse to create threads, so this
-    /// returns whether at least one is running.
-    fn start(&self, budget: &MemoryBudget) -> bool {
-        let mut handles = self.handles.lock().unwrap_or_else(PoisonError::into_inner);
-        if handles.len() < self.max {
-            let (queue, budget) = (Arc::clone(&self.queue), budget.clone());
-            let name = format!("hash-{}", handles.len());
-            if let Ok(handle) = std::thread::Builder::new().name(name).spawn(move || queue.run_jobs(&budget)) {
-                handles.push(handle);
-            }
-        }
-        !handles.is_empty()
+    fn start(count: usize) -> Self {
+        let mut handles = Vec::new();
+        let builder = ThreadPoolBuilder::new().num_threads(count).spawn_handler(|worker| {
+            let name = format!("hash-{}", worker.index());
+            handles.push(std::thread::Builder::new().name(name).spawn(|| worker.run())?);
+            Ok(())
+        });
+        let pool = builder.build().ok();
+        Self { pool, handles }
     }
 }
 
-fn run(job: QueuedJob, budget: &MemoryBudget) {
-    if catch_unwind(AssertUnwindSafe(job)).is_err() {
-        // The job has not refunded its memory, so the walk would otherwise wait for that memory forever.
-        budget.lift();
-    }
-}
-
-impl JobQueue {
-    fn lock(&self) -> MutexGuard<'_, QueueState> {
-        self.state.lock().unwrap_or_else(PoisonError::into_inner)
-    }
-
-    /// Runs jobs until the queue is closed and empty.
-    fn run_jobs(&self, budget: &MemoryBudget) {
-        let mut state = self.lock();
-        loop {
-            if let Some(job) = state.jobs.pop_front() {
-                drop(state);
-                run(job, budget);
-                state = self.lock();
-            } else if state.is_closed {
-                return;
-            } else {
-                state.idle_threads = state.idle_threads.saturating_add(1);
-                state = self.changed.wait(state).unwrap_or_else(PoisonError::into_inner);
-                state.idle_threads = state.idle_threads.saturating_sub(1);
-            }
-        }
-    }
-}
-
+/// rayon does not wait for its threads. They are joined here, so that no job keeps decrypted content after the walk.
 impl Drop for Threads {
     fn drop(&mut self) {
-        self.queue.lock().is_closed = true;
-        self.queue.changed.notify_all();
-        let current = std::thread::current().id();
-        for handle in self.handles.get_mut().unwrap_or_else(PoisonError::into_inner).drain(..) {
-            // A job may hold the last handle to the pool. This code then runs on a worker, which cannot join itself.
-            if handle.thread().id() != current {
+        // A job may hold the last handle to the pool. The threads then only end after that job.
+        let is_on_worker = self.pool.take().is_some_and(|pool| pool.current_thread_index().is_some());
+        if !is_on_worker {
+            for handle in self.handles.drain(..) {
                 let _ = handle.join();
             }
         }

@@ -176,8 +176,8 @@ pub fn suffix_role(suffix: &[u8]) -> Option<SuffixRole> {
 /// Splits a name or path at its last dot, if the suffix there is known. Returns the rest and the role of the suffix.
 pub fn split_known_suffix(name: &[u8]) -> Option<(&[u8], SuffixRole)> {
     let mut parts = name.rsplitn(2, |byte| *byte == b'.');
-    let role = suffix_role(parts.next()?)?;
-    Some((parts.next()?, role))
+    let (suffix, stem) = (parts.next()?, parts.next()?);
+    Some((stem, suffix_role(suffix)?))
 }
 
 /// Returns the role of the last suffix of a name or path.

@@ -205,7 +205,17 @@ impl<F: ChunkStream> BufferedSource<F> {
             max_bytes = wanted.saturating_add(earlier_bytes);
         }
 
-        joined.reserve(max_bytes.min(super::CHUNK_BYTES));
+        // A tiny stream, such as a compressed member, may end here. A large allocation takes longer than reading it.
+        if joined.is_empty() {
+            let first = self.buffered.clone();
+            if !self.refill()? {
+                return Ok(());
+            }
+            joined.reserve(max_bytes.min(super::CHUNK_BYTES));
+            joined.extend_from_slice(&first);
+        } else {
+            joined.reserve(max_bytes.min(super::CHUNK_BYTES));
+        }
         loop {
             let copied_bytes = self.buffered.len().min(max_bytes - joined.len());
             joined.extend_from_slice(&self.buffered[..copied_bytes]);

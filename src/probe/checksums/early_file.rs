@@ -22,13 +22,11 @@ impl EarlyFile {
         &self.path
     }
 
-    /// Begins the file `entry`, and reuses the memory of this one.
-    #[must_use]
-    pub fn followed_by(self, entry: &Entry<'_>) -> Self {
-        let mut path = self.path;
-        path.clear();
-        path.extend_from_slice(&normalized(entry.path));
-        Self { path, header: FileHeader::of(entry), crc32c: 0 }
+    /// Begins the file `entry`, and reuses the memory of the previous one.
+    pub fn begin(&mut self, entry: &Entry<'_>) {
+        normalized(entry.path).as_ref().clone_into(&mut self.path);
+        self.header = FileHeader::of(entry);
+        self.crc32c = 0;
     }
 
     /// Returns the offset of its member.

@@ -126,7 +126,7 @@ impl Probe for IncrementProbe {
         // and a full one by the probe `etcd-snapshot`.
         if !name.is_full && name.compression == Compression::None {
             if self.end.bytes > DIGEST_BYTES {
-                result.expected_digest = Some(self.end.expected_digest());
+                result.expected_digest = Some(self.end.expected_digest().into());
             } else {
                 result.add_fault(&code::ETCD_DIGEST, None, "the snapshot is truncated: there is no SHA-256 at its end");
             }

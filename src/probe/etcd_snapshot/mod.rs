@@ -196,7 +196,7 @@ impl EtcdSnapshotProbe {
     /// is a database at all.
     fn check_trailer(&self, size: u64, is_database: bool, result: &mut ProbeResult) {
         match size % SECTOR_BYTES {
-            DIGEST_BYTES => result.expected_digest = Some(self.end.expected_digest()),
+            DIGEST_BYTES => result.expected_digest = Some(self.end.expected_digest().into()),
             0 if is_database => {
                 let message = "the snapshot has no SHA-256 at its end, so `etcdctl snapshot restore` refuses it \
                     without `--skip-hash-check`";

@@ -55,7 +55,11 @@ impl JsonPointer {
 
     /// Whether the step at `depth` matches the element at `position` in an array.
     pub(crate) fn step_matches_element(&self, depth: usize, position: usize) -> bool {
-        self.steps.get(depth) == Some(&PointerStep::Any) || self.step_matches(depth, &position.to_string())
+        match self.steps.get(depth) {
+            Some(PointerStep::Name(name)) => name.parse() == Ok(position) && *name == position.to_string(),
+            Some(PointerStep::Any) => true,
+            None => false,
+        }
     }
 
     /// Returns the steps up to and including the last `*`. Without a `*`, the result points to the whole document.

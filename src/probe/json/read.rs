@@ -69,7 +69,7 @@ pub(crate) fn read_values(
             return false;
         }
     };
-    if text.trim().is_empty() {
+    if text.trim_start().is_empty() {
         let found = if text.is_empty() { "is empty" } else { "contains only white space" };
         result.add_fault(&code::JSON_MALFORMED, 0, format!("invalid JSON: file {found}"));
         return false;

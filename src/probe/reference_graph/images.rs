@@ -76,7 +76,7 @@ impl ReferenceGraph {
         let ImagePart { namespace, name, kind } = part;
         let name = match name {
             Some(name) => self.name_id(namespace, name, NameText::Discard)?,
-            None => self.name_id(namespace, &format!("sha256:{}", hex(&sha256?)), NameText::Discard)?,
+            None => self.name_id(namespace, &["sha256:", &hex(&sha256?)].concat(), NameText::Discard)?,
         };
         match kind {
             ImagePartKind::Manifest { config, layers, declared_uncompressed, needed_by } => {

@@ -77,7 +77,7 @@ impl BlobProbe {
                     message: "content does not match the digest in the path".to_owned(),
                     offset: None,
                 };
-                result.expected_digest = Some(ExpectedDigest { sha256: digest_bytes(digest), on_mismatch });
+                result.expected_digest = Some(Box::new(ExpectedDigest { sha256: digest_bytes(digest), on_mismatch }));
             }
             _ => result.add_fault(&code::REGISTRY_BLOB_MISPLACED, None, path_problem),
         }
@@ -107,7 +107,7 @@ impl Probe for BlobProbe {
     fn evidence_from_path(self: Box<Self>) -> Vec<Evidence> {
         let Self { namespace, digest, .. } = *self;
         let Some(digest) = digest else { return Vec::new() };
-        let name = format!("sha256:{digest}");
+        let name = ["sha256:", &digest].concat();
         // The member is a hard link, whose content is unknown here. The blob may therefore be a manifest.
         vec![Evidence::Definition(Definition { name, namespace, is_manifest: true, ..Definition::default() })]
     }
@@ -136,7 +136,7 @@ impl Probe for BlobProbe {
             result.evidence.push(Evidence::Image(ImagePart { namespace: namespace.clone(), name: None, kind }));
         }
 
-        let name = format!("sha256:{digest}");
+        let name = ["sha256:", &digest].concat();
         let definition = Definition { name, namespace, size, is_manifest, ..Definition::default() };
         result.evidence.push(Evidence::Definition(definition));
         result

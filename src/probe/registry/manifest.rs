@@ -346,9 +346,9 @@ impl Descriptor {
             media_type.is_empty() || media_type.contains("manifest") || media_type.contains("index");
         let is_manifest = role == "manifest" && has_manifest_type;
         let reference = Reference {
-            name: format!("sha256:{digits}"),
+            name: ["sha256:", digits].concat(),
             size: self.size,
-            parent: Some(format!("sha256:{manifest_digest}")),
+            parent: Some(["sha256:", manifest_digest].concat()),
             must_be_manifest: is_manifest,
             must_be_linked: true,
             ..Reference::default()

@@ -6,7 +6,7 @@ use veritar_core::{Budget, KeyHash, Limits};
 use veritar_probe::{ProbeResult, RowProbe};
 
 use super::RuleEvaluator;
-use crate::probe_request::{ProbeRequest, ProbedRule};
+use crate::probe_request::{ProbeRequest, ProbedRule, requesting_sets};
 
 /// The cache starts again when it has this many lists of requests.
 const MAX_CACHED: usize = 32;
@@ -16,6 +16,8 @@ const MAX_CACHED: usize = 32;
 #[repr(align(64))]
 pub struct RowProbes {
     requests: Vec<ProbeRequest>,
+    /// The rule sets that have made the requests.
+    sets: Vec<usize>,
     probes: Vec<RowProbe>,
     limits: Limits,
     may_unpack: bool,
@@ -24,12 +26,13 @@ pub struct RowProbes {
 impl RowProbes {
     fn new(requests: &[ProbeRequest], limits: &Limits) -> Option<Self> {
         let prepare = |request: &ProbeRequest| {
-            let needs_order = !request.is_requested_by_rule() || request.needs_decoding() || request.unpacks_member();
+            let needs_order = request.needs_decoding() || request.unpacks_member();
             if needs_order { None } else { RowProbe::new(&request.spec, limits) }
         };
         let probes: Vec<RowProbe> = requests.iter().map(prepare).collect::<Option<_>>()?;
         let may_unpack = probes.iter().any(RowProbe::may_unpack);
-        Some(Self { requests: requests.to_vec(), probes, limits: limits.with_budget(Budget::default()), may_unpack })
+        let limits = limits.with_budget(Budget::default());
+        Some(Self { requests: requests.to_vec(), sets: requesting_sets(requests), probes, limits, may_unpack })
     }
 
     /// Returns the requests that the probes answer.
@@ -48,7 +51,7 @@ impl RowProbes {
     }
 
     /// Returns the result of each request for the member with this normalised `path`.
-    pub fn check(&self, path: &[u8], content: &[u8], limits: &Limits) -> impl Iterator<Item = ProbeResult> {
+    pub fn check(&self, path: &[u8], content: &[u8], limits: &Limits) -> impl Iterator<Item = Arc<ProbeResult>> {
         self.probes.iter().map(|probe| probe.check(path, content, limits))
     }
 }
@@ -58,7 +61,10 @@ impl RowProbes {
 pub(super) struct RowProbeCache(Vec<(Vec<ProbeRequest>, Option<Arc<RowProbes>>)>);
 
 impl RowProbeCache {
-    fn get(&mut self, requests: &[ProbeRequest], limits: &Limits) -> Option<Arc<RowProbes>> {
+    pub(super) fn get(&mut self, requests: &[ProbeRequest], limits: &Limits) -> Option<Arc<RowProbes>> {
+        if requests.is_empty() || !requests.iter().all(ProbeRequest::is_requested_by_rule) {
+            return None;
+        }
         let is_same = |known: &[ProbeRequest]| {
             known.len() == requests.len() && known.iter().zip(requests).all(|(known, request)| known.is_same(request))
         };
@@ -77,15 +83,17 @@ impl RowProbeCache {
 impl RuleEvaluator {
     /// Returns the probes of the current member if it needs no others. They replace [`Self::take_probe_requests`].
     pub fn row_probes(&mut self) -> Option<Arc<RowProbes>> {
-        let requests = match &self.similar {
-            Some(similar) if self.probe_requests.is_empty() => &similar.requests,
-            Some(_) => return None,
-            None => &self.probe_requests,
-        };
-        if requests.is_empty() || self.needs_digests || !requests.iter().all(ProbeRequest::is_requested_by_rule) {
-            return None;
+        match self.plans.current() {
+            _ if self.needs_digests => None,
+            Some(plan) if self.probe_requests.is_empty() => plan.row_probes.clone(),
+            Some(_) => None,
+            None => self.row_probes.get(&self.probe_requests, &self.limits),
         }
-        self.row_probes.get(requests, &self.limits)
+    }
+
+    /// Counts the current member, whose content is checked only by `probes`.
+    pub fn count_row(&mut self, probes: &RowProbes) {
+        self.count_member_of(&probes.sets);
     }
 
     /// Prepares for results of `probes` whose unique values have these hashes. This only saves time.

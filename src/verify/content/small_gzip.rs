@@ -6,7 +6,7 @@ use std::sync::Arc;
 
 use bytes::Bytes;
 use veritar_archive::{ContentKind, ContentOrigin, FileName, HEAD_BYTES, classify};
-use veritar_core::{Budget, KnownSecrets, MAX_TRIAL_BYTES};
+use veritar_core::{Budget, KnownSecrets};
 use veritar_envelope::Format;
 use veritar_io::MemorySource;
 
@@ -16,13 +16,15 @@ use crate::archive::Archive;
 use crate::error::Error;
 use crate::reader::{ArchiveReader, GzipDecoding};
 
-/// A larger member is checked while it is read.
-pub(crate) const MAX_SMALL_GZIP_BYTES: u64 = 256 << 10;
+/// A member is checked while it is read if it is larger than this, before or after decoding. All jobs must end first,
+/// which leaves workers idle, so the limits admit nearly all changelogs of a Linux system.
+pub(crate) const MAX_SMALL_GZIP_BYTES: u64 = 1 << 20;
+pub(crate) const MAX_DECODED_GZIP_BYTES: u64 = 8 << 20;
 
 /// Returns the decoded size that the end of a gzip file states, if it is small enough.
 pub(super) fn stated_size(content: &[u8]) -> Option<u64> {
     let bytes = u64::from(u32::from_le_bytes(*content.last_chunk()?));
-    (1..=MAX_TRIAL_BYTES).contains(&bytes).then_some(bytes)
+    (1..=MAX_DECODED_GZIP_BYTES).contains(&bytes).then_some(bytes)
 }
 
 pub(crate) struct GzipCheck(pub(super) Arc<InnerOptions>);

@@ -74,6 +74,20 @@ impl HashedContent {
         }
     }
 
+    /// Whether the only SHA-256 that is needed is that of the whole content.
+    fn needs_one_sha256(self, hashes: HashAlgorithms) -> bool {
+        self.trailer_bytes.map_or(hashes.sha256, |trailer| trailer == 0)
+    }
+
+    fn digests_with(self, sha256: [u8; 32], hashes: HashAlgorithms, pieces: &[Bytes]) -> Digests {
+        let only_blake3 = HashAlgorithms { sha256: false, blake3: true };
+        Digests {
+            sha256: Some(sha256),
+            blake3: if hashes.blake3 { Self::new(self.bytes).hash(only_blake3, pieces).blake3 } else { None },
+            sha256_before_trailer: self.trailer_bytes.and(Some(sha256)),
+        }
+    }
+
     pub(super) fn hash(self, hashes: HashAlgorithms, pieces: &[Bytes]) -> Digests {
         let mut hasher = self.hasher(hashes);
         for piece in pieces.iter() {
@@ -85,6 +99,9 @@ impl HashedContent {
 
 /// Work that a worker does for a member. It keeps its own result.
 pub trait Job: Send + 'static {
+    /// A result that the caller no longer needs. See [`MemberQueue::discard`](super::MemberQueue::discard).
+    type Used: Send + 'static;
+
     /// Does the work.
     fn run(&mut self);
 }
@@ -93,6 +110,8 @@ pub trait Job: Send + 'static {
 pub enum NoJob {}
 
 impl Job for NoJob {
+    type Used = ();
+
     fn run(&mut self) {}
 }
 
@@ -105,18 +124,23 @@ pub(super) struct Member<T> {
     pub(super) digests: MemberDigests,
 }
 
+/// The place of a member's digests. They are not stored inline, because members are moved often.
 pub(super) enum MemberDigests {
-    /// A member has no digests if it has no content or is incomplete. A small one gets them when its batch runs.
-    Known(Option<Digests>),
+    /// The member has no content, or is incomplete.
+    None,
+    /// They are the next ones in [`FinishedBatch::digests`].
+    InBatch,
+    Known(Box<Digests>),
     /// The member is large, and a worker may still be hashing it.
     Awaited(Receiver<Digests>),
 }
 
 /// Members that follow each other, and that one worker processes. The first one has content to hash, or a job.
-pub(super) struct Batch<T, J> {
+pub(super) struct Batch<T, J: Job> {
     members: Vec<Member<T>>,
     /// The jobs lie side by side, so that the processor can load them ahead.
     pub(super) jobs: Vec<J>,
+    pub(super) used_results: Vec<J::Used>,
     contents: Vec<BatchedContent>,
     /// The content of all members in order, so that a member needs no allocation of its own.
     pieces: Vec<Bytes>,
@@ -127,8 +151,6 @@ pub(super) struct Batch<T, J> {
 
 /// The content of a small member.
 struct BatchedContent {
-    /// The position of the member in [`Batch::members`].
-    member: usize,
     content: HashedContent,
     /// The position of the content in [`Batch::pieces`].
     pieces: Range<usize>,
@@ -138,18 +160,19 @@ struct BatchedContent {
 pub(super) struct FinishedBatch<T, J> {
     pub(super) members: VecDeque<Member<T>>,
     pub(super) jobs: VecDeque<J>,
+    pub(super) digests: VecDeque<Digests>,
 }
 
 impl<T, J> Default for FinishedBatch<T, J> {
     fn default() -> Self {
-        Self { members: VecDeque::new(), jobs: VecDeque::new() }
+        Self { members: VecDeque::new(), jobs: VecDeque::new(), digests: VecDeque::new() }
     }
 }
 
-impl<T, J> Default for Batch<T, J> {
+impl<T, J: Job> Default for Batch<T, J> {
     fn default() -> Self {
-        let (members, jobs, contents, pieces) = Default::default();
-        Self { members, jobs, contents, pieces, hashed_bytes: 0, job_bytes: 0 }
+        let (members, jobs, used_results, contents, pieces) = Default::default();
+        Self { members, jobs, used_results, contents, pieces, hashed_bytes: 0, job_bytes: 0 }
     }
 }
 
@@ -160,6 +183,7 @@ impl<T, J: Job> Batch<T, J> {
         Self {
             members: Vec::with_capacity(room(self.members.len())),
             jobs: Vec::with_capacity(room(self.jobs.len())),
+            used_results: Vec::with_capacity(room(self.used_results.len())),
             contents: Vec::with_capacity(room(self.contents.len())),
             pieces: Vec::with_capacity(room(self.pieces.len())),
             ..Self::default()
@@ -171,8 +195,8 @@ impl<T, J: Job> Batch<T, J> {
         self.hashed_bytes += pieces.iter().map(Bytes::len).sum::<usize>() + BUFFERED_HEADER_BYTES;
         let start = self.pieces.len();
         self.pieces.append(pieces);
-        self.contents.push(BatchedContent { member: self.members.len(), content, pieces: start..self.pieces.len() });
-        MemberDigests::Known(None)
+        self.contents.push(BatchedContent { content, pieces: start..self.pieces.len() });
+        MemberDigests::InBatch
     }
 
     pub(super) fn add(&mut self, member: Member<T>) {
@@ -192,30 +216,27 @@ impl<T, J: Job> Batch<T, J> {
 
     /// Hashes the members, and runs their jobs.
     pub(super) fn run(self, hashes: HashAlgorithms) -> FinishedBatch<T, J> {
-        let Self { mut members, mut jobs, contents, pieces, .. } = self;
+        let Self { members, mut jobs, mut used_results, contents, pieces, .. } = self;
         let pieces_of = |batched: &BatchedContent| &pieces[batched.pieces.clone()];
-        let needs_one_sha256 =
-            |batched: &&BatchedContent| batched.content.trailer_bytes.map_or(hashes.sha256, |trailer| trailer == 0);
-        let (together, alone): (Vec<_>, Vec<_>) = contents.iter().partition(needs_one_sha256);
-        let messages: Vec<&[Bytes]> = together.iter().map(|batched| pieces_of(batched)).collect();
+        let hashed_together = contents.iter().filter(|batched| batched.content.needs_one_sha256(hashes));
+        let mut messages = Vec::with_capacity(contents.len());
+        messages.extend(hashed_together.map(pieces_of));
+        let mut sha256s = Sha256::of_each(&messages).into_iter();
 
-        for (batched, sha256) in together.into_iter().zip(Sha256::of_each(&messages)) {
-            let blake3 = || {
-                let only_blake3 = HashAlgorithms { sha256: false, blake3: true };
-                HashedContent::new(batched.content.bytes).hash(only_blake3, pieces_of(batched)).blake3
-            };
-            let digests = Digests {
-                sha256: Some(sha256),
-                blake3: if hashes.blake3 { blake3() } else { None },
-                sha256_before_trailer: batched.content.trailer_bytes.and(Some(sha256)),
-            };
-            members[batched.member].digests = MemberDigests::Known(Some(digests));
+        let mut digests = VecDeque::with_capacity(contents.len());
+        for batched in &contents {
+            let sha256 = if batched.content.needs_one_sha256(hashes) { sha256s.next() } else { None };
+            digests.push_back(match sha256 {
+                Some(sha256) => batched.content.digests_with(sha256, hashes, pieces_of(batched)),
+                None => batched.content.hash(hashes, pieces_of(batched)),
+            });
         }
-        for batched in alone {
-            let digests = batched.content.hash(hashes, pieces_of(batched));
-            members[batched.member].digests = MemberDigests::Known(Some(digests));
+
+        for job in &mut jobs {
+            // The allocator is fastest if each new result gets the memory that an old one has just released.
+            drop(used_results.pop());
+            job.run();
         }
-        jobs.iter_mut().for_each(J::run);
-        FinishedBatch { members: members.into(), jobs: jobs.into() }
+        FinishedBatch { members: members.into(), jobs: jobs.into(), digests }
     }
 }

@@ -25,14 +25,16 @@ use large_member::LargeMember;
 
 pub use batch::{HashedContent, Job, NoJob};
 
-/// The queue is full with more members than this. Each takes about 300 bytes.
+/// The queue is full with more members than this. Each takes about 200 bytes.
 const MAX_MEMBERS: usize = 1 << 14;
 /// It is also full if the values of its members take more memory than this.
 const MAX_VALUE_BYTES: usize = 4 << 20;
+/// A batch takes at most this many results that are no longer needed.
+const MAX_USED_RESULTS: usize = 512;
 
 /// Computes the digests of members and returns them in the order of the archive. The caller attaches a value of type
 /// `T`, such as a path, to each member, and gets that value back with the digests.
-pub struct MemberQueue<T, J = NoJob> {
+pub struct MemberQueue<T, J: Job = NoJob> {
     hashes: HashAlgorithms,
     workers: Option<WorkerPool>,
     batch_size: BatchSize,
@@ -56,7 +58,7 @@ pub struct MemberQueue<T, J = NoJob> {
     has_failed: bool,
 }
 
-/// What happens to the content that is being passed in.
+/// The way in which the content of the current member is hashed.
 enum CurrentContent {
     Ignored,
     /// It is collected until it is complete, and then joins a batch.
@@ -213,6 +215,13 @@ impl<T: Send + 'static, J: Job> MemberQueue<T, J> {
         self.finished.jobs.pop_front()
     }
 
+    /// Leaves it to a worker to free the result of a job, because the caller's thread has the most to do.
+    pub(crate) fn discard(&mut self, result: J::Used) {
+        if self.collected.used_results.len() < MAX_USED_RESULTS {
+            self.collected.used_results.push(result);
+        }
+    }
+
     /// Returns the jobs that [`Self::take_job`] returns next, as far as they have run together.
     pub(crate) fn next_jobs(&self) -> impl Iterator<Item = &J> {
         self.finished.jobs.iter()
@@ -227,11 +236,11 @@ impl<T: Send + 'static, J: Job> MemberQueue<T, J> {
             }
             // A member without any data is only complete if it is an empty file.
             CurrentContent::Small(content) if is_complete && content.bytes == 0 => {
-                MemberDigests::Known(Some(content.hash(self.hashes, &[])))
+                MemberDigests::Known(Box::new(content.hash(self.hashes, &[])))
             }
-            CurrentContent::Local(hasher) if is_complete => MemberDigests::Known(Some(hasher.finish())),
+            CurrentContent::Local(hasher) if is_complete => MemberDigests::Known(Box::new(hasher.finish())),
             CurrentContent::Large(member) if is_complete => MemberDigests::Awaited(member.finish()),
-            _ => MemberDigests::Known(None),
+            _ => MemberDigests::None,
         };
         self.current_pieces.clear();
         if self.has_failed {
@@ -249,7 +258,7 @@ impl<T: Send + 'static, J: Job> MemberQueue<T, J> {
                 None => self.finished.members.push_back(member),
                 Some(StartedBatch::Done(batch)) => batch.members.push_back(member),
                 Some(StartedBatch::Running(_)) => {
-                    let batch = FinishedBatch { members: [member].into(), jobs: VecDeque::new() };
+                    let batch = FinishedBatch { members: [member].into(), ..FinishedBatch::default() };
                     self.started.push_back(StartedBatch::Done(batch));
                 }
             }
@@ -321,7 +330,9 @@ impl<T: Send + 'static, J: Job> MemberQueue<T, J> {
             return Ok(None);
         }
         let digests = match &first.digests {
-            MemberDigests::Known(digests) => *digests,
+            MemberDigests::None => None,
+            MemberDigests::InBatch => self.finished.digests.pop_front(),
+            MemberDigests::Known(digests) => Some(**digests),
             MemberDigests::Awaited(result) => match waiting.receive(result)? {
                 Some(digests) => Some(digests),
                 None => return Ok(None),
@@ -421,6 +432,8 @@ mod tests {
 
     /// Divides 6000 by its number.
     impl Job for usize {
+        type Used = ();
+
         fn run(&mut self) {
             *self = 6000 / *self;
         }

@@ -14,9 +14,10 @@ pub(super) enum Pass {
 pub(super) struct EarlyFiles {
     /// The pass for a file whose digest nothing else needs.
     usual_pass: Pass,
-    current: Option<(EarlyFile, Pass)>,
+    current: Option<(Box<EarlyFile>, Pass)>,
     /// Finished files, whose memory is reused.
-    spare: Vec<EarlyFile>,
+    #[expect(clippy::vec_box, reason = "the boxes are reused too")]
+    spare: Vec<Box<EarlyFile>>,
 }
 
 impl EarlyFiles {
@@ -27,7 +28,9 @@ impl EarlyFiles {
     /// Begins a file, and returns the pass in which it must be hashed.
     pub(super) fn begin(&mut self, entry: &Entry<'_>, is_needed_now: bool) -> Pass {
         let pass = if is_needed_now { Pass::First } else { self.usual_pass };
-        self.current = Some((self.spare.pop().unwrap_or_default().followed_by(entry), pass));
+        let mut file = self.spare.pop().unwrap_or_default();
+        file.begin(entry);
+        self.current = Some((file, pass));
         pass
     }
 
@@ -38,7 +41,7 @@ impl EarlyFiles {
     }
 
     /// Returns the current file if it has to wait for its SHA-256.
-    pub(super) fn end(&mut self, is_complete: bool, files: &mut ArchiveFiles) -> Option<EarlyFile> {
+    pub(super) fn end(&mut self, is_complete: bool, files: &mut ArchiveFiles) -> Option<Box<EarlyFile>> {
         let (file, pass) = self.current.take()?;
         if pass == Pass::First {
             return Some(file);
@@ -51,7 +54,7 @@ impl EarlyFiles {
     }
 
     /// Takes the SHA-256 of a file that has waited for it. An incomplete file has none.
-    pub(super) fn add_digest(&mut self, file: EarlyFile, sha256: Option<[u8; 32]>, files: &mut ArchiveFiles) {
+    pub(super) fn add_digest(&mut self, file: Box<EarlyFile>, sha256: Option<[u8; 32]>, files: &mut ArchiveFiles) {
         if let Some(sha256) = sha256 {
             files.add_early_file(&file, &sha256);
         }

@@ -18,12 +18,15 @@ use super::contents::ContentNeed;
 use super::member::MemberStart;
 use super::queued::add_digests;
 use crate::census::CurrentFile;
-use crate::content::{GzipCheck, MemberResult};
+use crate::content::{GzipCheck, MAX_DECODED_GZIP_BYTES, MemberResult};
 use crate::digest::Digests;
 use crate::queue;
 
 /// The memory of a job and of its results, apart from what grows with the content.
 const JOB_BYTES: usize = 3 << 10;
+
+/// A worker gives up the layer of an image after decoding this many bytes.
+const MAX_LAYER_WORK: u64 = 1 << 20;
 
 /// See [`Verifier::announce_results`].
 const ANNOUNCED_JOBS: usize = 32;
@@ -36,52 +39,51 @@ pub(super) struct Job {
     work: TrialWork,
 }
 
-#[expect(clippy::large_enum_variant, reason = "a box would cost another allocation for every row")]
 enum Task {
     Probes(ProbeTask),
-    Gzip(GzipTask),
+    Gzip(Box<GzipTask>),
 }
 
 struct ProbeTask {
     probes: Arc<RowProbes>,
-    /// What was left of `--limit layer-bytes` when the job was made.
+    /// The unused part of `--limit layer-bytes` at the time the job was created.
     layer_bytes: u64,
-    results: SmallVec<[ProbeResult; 1]>,
+    results: SmallVec<[Arc<ProbeResult>; 2]>,
 }
 
 struct GzipTask {
     check: GzipCheck,
     is_ordinary: bool,
-    /// What the verifier knew about the member when it was the current one.
+    /// The census and the rules have moved on when the job ends, so the job keeps their view of its member.
     file: CurrentFile,
     claims: Claims,
     wants_paths: bool,
 }
 
-/// What consecutive jobs share.
+/// The state that is carried from one job to the next.
 #[derive(Default)]
 pub(super) struct JobState {
     /// The offset at which the content of the last job ends.
     last_end: u64,
     finished: usize,
-    /// The rules seldom keep a result, so one allocation serves all.
-    result: Arc<ProbeResult>,
 }
 
 impl queue::Job for Job {
+    type Used = Arc<ProbeResult>;
+
     fn run(&mut self) {
         match &mut self.task {
             Task::Probes(task) if !task.probes.may_unpack() => {
                 task.results.extend(task.probes.check(&normalized(&self.path), &self.content, task.probes.limits()));
             }
             Task::Probes(task) => {
-                let mut limits = task.probes.limits().with_budget(Budget::for_trial());
+                let mut limits = task.probes.limits().with_budget(Budget::for_trial(MAX_LAYER_WORK));
                 limits.layer_bytes = task.layer_bytes;
                 task.results.extend(task.probes.check(&normalized(&self.path), &self.content, &limits));
                 self.work = limits.budget().end_trial();
             }
             Task::Gzip(task) => {
-                let budget = Budget::for_trial();
+                let budget = Budget::for_trial(MAX_DECODED_GZIP_BYTES);
                 task.is_ordinary = task.check.is_ordinary_file(&self.path, self.content.clone(), &budget);
                 self.work = budget.end_trial();
             }
@@ -107,7 +109,7 @@ impl Verifier<'_> {
     }
 
     pub(super) fn add_probe_job(&mut self, entry: &Entry<'_>, probes: Arc<RowProbes>, content: &Bytes) {
-        self.evaluator.count_probed_member(probes.requests());
+        self.evaluator.count_row(&probes);
         let task = ProbeTask { probes, layer_bytes: self.limits.layer_bytes, results: SmallVec::new() };
         self.add_job(entry, content, Task::Probes(task));
     }
@@ -120,7 +122,7 @@ impl Verifier<'_> {
             claims: self.evaluator.claims(),
             wants_paths: self.verified.facts.is_new(entry),
         };
-        self.add_job(entry, content, Task::Gzip(task));
+        self.add_job(entry, content, Task::Gzip(Box::new(task)));
     }
 
     fn add_job(&mut self, entry: &Entry<'_>, content: &Bytes, task: Task) {
@@ -170,8 +172,12 @@ impl Verifier<'_> {
         let mut tasks = tasks.peekable();
         let Some(probes) = tasks.peek().map(|task| &task.probes) else { return };
         let results = tasks.take_while(|task| Arc::ptr_eq(&task.probes, probes)).flat_map(|task| &task.results);
-        let hashes: SmallVec<[_; ANNOUNCED_JOBS]> =
-            results.filter_map(|result| Some(result.unique.as_ref()?.hash)).collect();
+        let mut hashes = SmallVec::<[_; ANNOUNCED_JOBS]>::new();
+        for result in results {
+            // A worker has written the result, so it is not in this processor's cache either.
+            std::hint::black_box(result.evidence.len() + result.faults().len() + result.facts().len());
+            hashes.extend(result.unique.as_ref().map(|value| value.hash));
+        }
         if !hashes.is_empty() {
             self.evaluator.expect_unique_values(probes, &hashes);
         }
@@ -191,17 +197,14 @@ impl Verifier<'_> {
     }
 
     fn add_probe_results(&mut self, task: &mut ProbeTask, path: &[u8], offset: u64, digests: Option<Digests>) {
-        self.verified.facts.census.add_row(path, &task.results);
+        self.verified.facts.census.add_row(path, task.results.iter().map(Arc::as_ref));
         let needs_digest = task.probes.requests().iter().any(ProbeRequest::needs_digest);
-        for (request, result) in task.probes.requests().iter().zip(&mut task.results) {
-            if needs_digest {
+        for (request, mut result) in task.probes.requests().iter().zip(task.results.drain(..)) {
+            if needs_digest && let Some(result) = Arc::get_mut(&mut result) {
                 add_digests(request, result, digests);
             }
-            match Arc::get_mut(&mut self.jobs.result) {
-                Some(unused) => std::mem::swap(unused, result),
-                None => self.jobs.result = Arc::new(std::mem::take(result)),
-            }
-            self.evaluator.add_probe_result(request, path, offset, &self.jobs.result);
+            self.evaluator.add_probe_result(request, path, offset, &result);
+            self.queue.discard(result);
         }
     }
 }

@@ -139,7 +139,7 @@ impl Verifier<'_> {
         }
 
         let queued = &mut self.current.queued;
-        queued.blob = self.blobs.as_mut().and_then(|blobs| blobs.begin(entry));
+        queued.blob = self.blobs.as_mut().and_then(|blobs| blobs.begin(entry)).map(Box::new);
         let is_blob = queued.blob.is_some() && has_content;
         let mut is_hashed_now = digest_scope.is_some() || is_blob;
         if is_early_file {

@@ -95,8 +95,9 @@ impl<'scope, 's> Pipeline<'scope, 's> {
         }
     }
 
-    /// Passes every member on as it arrives, so that none gets a job. Tests compare the usual result with this one.
+    /// Passes every member on as it arrives, without jobs and plans. Tests compare the usual result with this one.
     pub(crate) fn stream_all_members(&mut self) {
+        self.verifier().evaluator.disable_plans();
         self.is_streaming = true;
     }
 

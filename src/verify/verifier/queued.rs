@@ -16,16 +16,17 @@ use crate::queue::HashedContent;
 /// This is more than fills the queue, and too little for the sum to overflow.
 const MAX_COUNTED_BYTES: u64 = 64 << 20;
 
-/// The data of a member that waits for its digests, for its job, or for an earlier member.
+/// The data of a member that waits for its digests, for its job, or for an earlier member. It is small, because it
+/// is moved several times.
 #[derive(Default)]
 pub(super) struct QueuedMember {
     /// The kind, path, size and link target of the member, encoded for the content digest.
     record: Vec<u8>,
     /// The description of the member as a blob, if it is a blob of a registry.
-    pub(super) blob: Option<Blob>,
+    pub(super) blob: Option<Box<Blob>>,
     /// The element for [`Verified::members`](super::Verified::members), still without digests.
     listed: Option<Box<MemberDigest>>,
-    pub(super) early_file: Option<EarlyFile>,
+    pub(super) early_file: Option<Box<EarlyFile>>,
     pub(super) probed: Option<Box<ProbedMember>>,
     /// The memory of its job, if it has one.
     pub(super) job_bytes: Option<u32>,
@@ -198,7 +199,7 @@ impl Verifier<'_> {
         }
         let sha256 = digests.and_then(|digests| digests.sha256);
         if let (Some(blob), Some(blobs)) = (blob, &mut self.blobs) {
-            blobs.add_stored(blob, sha256);
+            blobs.add_stored(*blob, sha256);
         }
 
         if job_bytes.is_some() {

@@ -170,7 +170,9 @@ fn skipped_lists(lists: &str, reason: &str) -> SkippedCheck {
 pub fn is_named_like_list(path: &[u8]) -> bool {
     let has_suffix = |suffix: &&[u8]| {
         let end = path.len().checked_sub(suffix.len()).and_then(|start| path.get(start..));
-        end.is_some_and(|end| end.eq_ignore_ascii_case(suffix))
+        // Nearly every name already differs in its last letter.
+        path.last().map(u8::to_ascii_lowercase).as_ref() == suffix.last()
+            && end.is_some_and(|end| end.eq_ignore_ascii_case(suffix))
     };
     NAME_SUFFIXES.iter().any(has_suffix)
 }
