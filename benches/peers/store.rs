@@ -98,7 +98,7 @@ pub(crate) enum Input {
     Ucp,
     /// The metadata of DTR, compressed by gzip.
     Dtr,
-    /// Registry storage with tiny blobs, compressed by gzip.
+    /// Registry storage with tiny blobs, packed by tar and compressed by gzip.
     Registry,
     /// The directories `/usr/share` and `/usr/include` of this machine.
     Usr,
@@ -130,7 +130,7 @@ impl Input {
             Self::OpenSsl => "large.tar.gz.enc",
             Self::Ucp => "ucp.tar.gpg",
             Self::Dtr => "dtr.tar.gz",
-            Self::Registry => "registry.tar.gz",
+            Self::Registry => "images.tar.gz",
             Self::Usr => "usr.tar",
             Self::Storage => "storage",
             Self::SystemTree => "system",
@@ -224,6 +224,17 @@ impl Store {
         }
     }
 
+    /// Lets tar pack the storage of a registry, so that the archive has a member for each directory.
+    fn pack_registry(&self) -> Result<(), Box<dyn Error>> {
+        let (archive, tree) = (self.folder.join(UNWRAPPED), tempfile::tempdir_in(&self.folder)?);
+        large_registry::write(LargeRegistry::new(self.scale.tags / 2).storage(), File::create(&archive)?)?;
+        tar::Archive::new(File::open(&archive)?).unpack(&tree)?;
+
+        let mut tar = Command::new("tar");
+        let packed = tar.arg("-cf").arg(&archive).args(["--sort=name", "docker"]).current_dir(&tree).status()?;
+        if packed.success() { Ok(()) } else { Err("tar failed to pack the registry".into()) }
+    }
+
     /// Generates an input and those that it is derived from, unless they exist.
     pub(crate) fn make(&self, input: Input) -> Result<(), Box<dyn Error>> {
         if self.folder.join(input.file()).exists() {
@@ -235,10 +246,7 @@ impl Store {
                 let registry = LargeRegistry::new(self.scale.tags);
                 large_registry::write(registry.metadata(), File::create(self.folder.join(UNWRAPPED))?)?;
             }
-            Input::Registry => {
-                let registry = LargeRegistry::new(self.scale.tags / 2);
-                large_registry::write(registry.storage(), File::create(self.folder.join(UNWRAPPED))?)?;
-            }
+            Input::Registry => self.pack_registry()?,
             Input::SystemTree => self.make(Input::Files(Tree::System))?,
             Input::OpenSsl => self.make(Input::Gzip)?,
             Input::GoLengths => self.make(Input::OneLength)?,
