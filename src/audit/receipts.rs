@@ -37,7 +37,8 @@ fn read_receipt(archive: &ArchivePath) -> Option<Receipt> {
 
 /// Reads the receipt of each archive, and applies the user's decisions about series, such as that one has ended.
 pub fn read_receipts(archives: &[ArchivePath]) -> Vec<Option<ReceiptSummary>> {
-    let receipts = map_in_parallel(archives, PARALLEL_REQUESTS, read_receipt);
+    // Without a box, each archive would take over 2 KB here even if it has no receipt.
+    let receipts = map_in_parallel(archives, PARALLEL_REQUESTS, |archive| read_receipt(archive).map(Box::new));
 
     // The decisions are stored per directory, so the receipts are grouped in the same way.
     let mut by_directory = BTreeMap::<String, Vec<(usize, &Receipt)>>::new();
