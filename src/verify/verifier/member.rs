@@ -187,7 +187,7 @@ impl Verifier<'_> {
 
     /// Takes the next piece of the content after [`MemberStart::bytes`].
     pub(super) fn data(&mut self, bytes: &Bytes) {
-        if !self.queue.is_hashing() {
+        if !self.is_hashing() {
             touch_pages(bytes);
         }
         if !self.current.is_after_end {

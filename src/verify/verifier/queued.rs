@@ -127,13 +127,18 @@ impl Verifier<'_> {
         self.queue.begin_content(HashedContent { bytes, trailer_bytes });
     }
 
+    /// Whether a digest reads every byte of the current member.
+    pub(super) fn is_hashing(&self) -> bool {
+        self.queue.is_hashing() || self.digests.only_member.is_some()
+    }
+
     /// Queues the member that has just ended.
     pub(super) fn queue_current(&mut self, is_complete: bool) {
         let may_skip_queue = self.members_with_results == 0 && !self.current.queued.has_results_that_need_digests();
         if let Some(probed) = self.current.queued.probed.take_if(|_| may_skip_queue) {
             self.add_probed(*probed);
         }
-        if self.current.queued.is_empty() && !self.queue.is_hashing() && self.digests.only_member.is_none() {
+        if self.current.queued.is_empty() && !self.is_hashing() {
             return;
         }
         let member = std::mem::take(&mut self.current.queued);
