@@ -42,8 +42,8 @@ pub(crate) fn logged_errors(run: &CommandRun) -> Vec<RunFinding> {
         error_markers.iter().any(|marker| line.contains(marker))
     });
 
-    errors.sort_by_cached_key(|line| RunFinding::kind_of_error(line));
-    let kinds = errors.chunk_by(|one, other| RunFinding::kind_of_error(one) == RunFinding::kind_of_error(other));
+    errors.sort_by_cached_key(|line| RunFinding::stable_words(line));
+    let kinds = errors.chunk_by(|one, other| RunFinding::stable_words(one) == RunFinding::stable_words(other));
     kinds.filter_map(|lines| Some(RunFinding::logged_error(lines.last()?, lines.len()))).collect()
 }
 

@@ -33,13 +33,13 @@ pub fn join_job(
     let wider = jobs.last_backups().iter().find(|last| receipt.follows(last) && !receipt.covers(last));
     match wider {
         Some(other) if is_first_run && receipt.is_of_other_database(other) => {
-            receipt.add_warning(RunFinding::retention(format!(
+            receipt.add_warning(RunFinding::retention(format!("other database than {}", other.archive), format!(
                 "this seems to be a dump of another database than {}, so it does not replace that archive; check the \
              command, and give each database its own --name",
                 escaped_short(other.archive.as_bytes())
             )))
         }
-        Some(wider) if is_first_run => receipt.add_warning(RunFinding::retention(format!(
+        Some(wider) if is_first_run => receipt.add_warning(RunFinding::retention(format!("narrower than {}", wider.archive), format!(
             "this backup leaves out {}, so veritar keeps {}; if the change is intended and lasting, run \
              `veritar series {} --accept {}`; if these are two jobs, nothing needs to be done",
             receipt.describe_omissions(wider),
@@ -63,7 +63,7 @@ pub(crate) fn warn_about_changing_paths(receipt: &mut Receipt, history: &StoredR
     };
     let Some(earlier) = history.receipts.iter().rfind(is_left_behind) else { return };
     let join = |old: &str| shell_quoted(&format!("{old}={}", command_series("NAME")));
-    receipt.add_warning(RunFinding::retention(format!(
+    receipt.add_warning(RunFinding::retention(format!("other paths than {}", earlier.family), format!(
         "this backup starts a new series because its paths have changed, so it never deletes {} or older archives; if \
          they are from the same job, add `--name NAME` to it, and after its next backup join each earlier series, as in \
          `veritar series {} --continue {} --continue {}`",

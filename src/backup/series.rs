@@ -187,13 +187,13 @@ fn place_host(receipt: &mut Receipt, mut machine: Machine, history: &StoredRecei
     let name = escaped_short(receipt.family.as_bytes());
     let host = &machine.host;
     match succession {
-        Succession::Renamed(last) => receipt.add_warning(RunFinding::retention(format!(
+        Succession::Renamed(last) => receipt.add_warning(RunFinding::retention(format!("former host {}", last.machine.host), format!(
             "the host name changed from {previous} to {host}, so this backup continues the series {name}; veritar keeps \
              the newest archive of {previous} in case that is another host with the same machine identifier; if the \
              host was renamed, run `veritar series {directory} --accept {name}`",
             previous = last.machine.host,
         ))),
-        Succession::OtherHost if is_new_series => receipt.add_warning(RunFinding::retention(format!(
+        Succession::OtherHost if is_new_series => receipt.add_warning(RunFinding::retention("cloned host", format!(
             "another host with the same machine identifier writes to this directory, so {host} starts its own series, \
              {name}; if the hosts are clones, give each its own /etc/machine-id"
         ))),
@@ -297,7 +297,7 @@ fn former_hosts(host: &str, succession: Succession<'_>, lineages: &Lineages<'_>)
 fn warn_about_competitor(receipt: &mut Receipt, competitor: &Receipt, directory: &Path) {
     let host = escaped_short(competitor.host().unwrap_or_default().as_bytes());
     let (directory, name) = (escaped_path(directory), escaped_short(receipt.family.as_bytes()));
-    receipt.add_warning(RunFinding::retention(format!(
+    receipt.add_warning(RunFinding::retention(format!("competing host {host}"), format!(
         "another machine ({host}) also writes to the series {name}, so its newest backup may have outdated data; stop \
          the job on the replaced machine, make a backup on the other one, and then run \
          `veritar series {directory} --accept {name}`"
@@ -323,7 +323,7 @@ fn warn_about_other_machines(
     let name = escaped_short(series.name.as_bytes());
     if !other_hosts.is_empty() {
         let hosts = other_hosts.into_iter().collect::<Vec<_>>().join(", ");
-        receipt.add_warning(RunFinding::retention(format!(
+        receipt.add_warning(RunFinding::retention(format!("other hosts {hosts}"), format!(
             "another machine ({hosts}) writes to the same series, {name}; its archives are neither counted nor deleted; if this machine \
              replaces it, run `veritar series {directory} --accept {name}`"
         )));
@@ -350,11 +350,14 @@ fn warn_about_abandoned_series(
     let directory = escaped_path(directory);
     for (other, count) in archive_counts {
         let other = escaped_short(other.as_bytes());
-        receipt.add_warning(RunFinding::retention(format!(
-            "this host also has archives in the series {other} ({count} in total), which this backup \
+        receipt.add_warning(RunFinding::retention(
+            format!("other series {other}"),
+            format!(
+                "this host also has archives in the series {other} ({count} in total), which this backup \
              never deletes; if the cluster was replaced on purpose, run `veritar series {directory} --end \
              {other}`, and run `veritar prune` when they are no longer needed"
-        )));
+            ),
+        ));
     }
 }
 

@@ -38,6 +38,12 @@ impl Metrics {
         Metric { text: &mut self.0, name }
     }
 
+    /// Adds the verdict of the whole run, which has the same name for all commands.
+    pub fn add_run_verdict(&mut self, labels: &[(&str, &str)], verdict: Overall) {
+        let help = "Verdict of the last run, as the exit code: 0 pass, 1 fail, 3 inconclusive, 4 error.";
+        self.gauge("run_verdict", help).sample(labels, exit_code(verdict));
+    }
+
     /// Returns all metrics in the text format of Prometheus.
     pub fn into_text(self) -> String {
         self.0
@@ -51,6 +57,15 @@ impl Metric<'_> {
             labels.iter().map(|(name, value)| format!("{name}=\"{}\"", escaped_label(value))).collect();
         let labels = if labels.is_empty() { String::new() } else { format!("{{{}}}", labels.join(",")) };
         let _ = writeln!(self.text, "{}{labels} {value}", self.name);
+    }
+}
+
+fn exit_code(verdict: Overall) -> u8 {
+    match verdict {
+        Overall::Pass => 0,
+        Overall::Fail => 1,
+        Overall::Inconclusive => 3,
+        Overall::Error => 4,
     }
 }
 
@@ -71,12 +86,7 @@ const ARCHIVE_METRICS: &[ArchiveMetric] = &[
     ArchiveMetric {
         name: "archive_verdict",
         help: "Verdict on the archive, as the exit code: 0 pass, 1 fail, 3 inconclusive, 4 error.",
-        value: |archive, _| match archive.verdict {
-            Overall::Pass => Some(0.0),
-            Overall::Fail => Some(1.0),
-            Overall::Inconclusive => Some(3.0),
-            Overall::Error => Some(4.0),
-        },
+        value: |archive, _| Some(exit_code(archive.verdict).into()),
     },
     ArchiveMetric {
         name: "archive_last_success_timestamp_seconds",

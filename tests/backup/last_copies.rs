@@ -186,3 +186,65 @@ fn changing_paths_cause_a_warning_whose_remedy_works() {
 fn a_command_keeps_the_locale() {
     Site::new("LC_ALL=POSIX veritar backup command --name a $options -- sh -c 'test $LC_ALL = POSIX && tar -c site'");
 }
+
+#[test]
+fn a_renamed_directory_is_still_expected() {
+    let renamed = "files uploads 20 precious; night; night; night; mv site/uploads site/uploads.old; night";
+    Site::new(&format!("{renamed}; rm -r site/uploads.old; night; night")).assert_kept_until_expired();
+    assert_eq!(Site::new(renamed).archives(), 1);
+}
+
+#[test]
+fn a_new_directory_from_the_same_template_is_no_move() {
+    let shop =
+        |name: &str, text: &str| format!("mkdir site/{name}; for n in a b c d; do echo {text} > site/{name}/$n; done");
+    let (old, new) = (shop("bakery", "precious orders of a year"), shop("florist", "only a template"));
+    Site::new(&format!("{old}; night; rm -r site/bakery; {new}; night; night")).assert_kept_until_expired();
+}
+
+#[test]
+fn an_inner_archive_without_a_key_is_expected() {
+    if !program("openssl") {
+        return;
+    }
+    let encrypt = "for n in 1 2; do seq $n 3 9999 | openssl enc -aes256 -pbkdf2 -k x > site/$n-user.tar.enc; done";
+    let start = format!("{encrypt}; mv site/1-user.tar.enc site/precious.tar.enc; night; night; night");
+    Site::new(&format!("{start}; rm site/precious.tar.enc; night; night")).assert_kept_until_expired();
+    assert_eq!(Site::new(&format!("{start}; mv site/precious.tar.enc site/other.tar.enc; night")).archives(), 1);
+}
+
+#[test]
+fn mail_that_is_read_is_no_loss() {
+    let read = "for mail in site/ann/new/*; do mv $mail site/ann/cur/${mail##*/}:2,S; done";
+    let site = Site::new(&format!("files ann/cur 30 seen; files ann/new 9 unseen; night; night; night; {read}"));
+    assert_eq!(site.run("night -q"), "");
+    assert_eq!(site.archives(), 1);
+}
+
+#[test]
+fn a_shrinkage_is_new_only_once() {
+    let site = Site::new("seq 99999 > site/video; night; night; night; night; night; night; night; rm site/video");
+    assert!(site.run("night -q").contains("shrank"));
+    assert_eq!(site.run("seq 999 > site/page; night -q"), "");
+    assert!(site.run("rm site/app/large; night -q").contains("shrank"));
+}
+
+#[test]
+fn an_accepted_shrinkage_ends_in_all_commands() {
+    let site =
+        Site::new("files videos 9 long; seq 99999 > site/videos/a; night; night; night; night; rm -r site/videos");
+    site.run("night; night --accept-loss site/videos");
+    let later = site.run("night; veritar status to; veritar audit to");
+    assert!(!later.contains("shrank") && !later.contains("shrunk"), "{later}");
+    assert!(site.run("rm site/app/large; night -q").contains("shrank"));
+}
+
+#[test]
+fn a_small_accepted_loss_does_not_explain_a_shrinkage() {
+    let site =
+        Site::new("files notes 9 short; seq 99999 > site/video; night; night; night; rm -r site/video site/notes");
+    let output = site.run("night --accept-loss site/notes");
+    let printed = output.split('`').find(|text| text.starts_with("--accept-loss @")).expect(&output);
+    assert!(!site.run(&format!("night {printed}")).contains("shrank"));
+    assert!(!site.run("night").contains("shrank"));
+}

@@ -431,3 +431,59 @@ fn the_missing_base_of_a_held_increment_is_reported_and_can_be_put_back() {
     assert!(listing.contains("is missing, but an archive on hold builds on it"), "{listing}");
     assert!(!shell.ok("mv $(head -1 chain) b; veritar prune b --keep-last 1 2>&1").contains("warning"));
 }
+
+#[test]
+fn increments_of_imported_files_with_old_dates_lose_nothing() {
+    let site = Shell::new("mkdir b app; for n in $(seq 20); do echo $n > app/a$n; done; touch -d 2020-03-01 app/*");
+    site.write(
+        "job",
+        b"if [ -e stamp ]; then tar -c --newer ./stamp app; else tar -c app; fi && sleep 0.02 && touch stamp",
+    );
+    let import = "for n in $(seq 30); do echo $n > $name$n; touch -d 2020-06-01 $name$n; mv $name$n app; done";
+    run(&site, &format!("back_up -- sh job; for name in m n; do sleep 0.02; {import}; back_up -- sh job; done"));
+    run(
+        &site,
+        "mkdir restored; for archive in $(archives); do tar -xf $archive -C restored; done; diff -r app restored/app",
+    );
+}
+
+#[test]
+fn a_dry_run_lists_what_a_full_backup_deletes() {
+    let site = site();
+    let job = "-- tar -g state -c app";
+    let before = run(&site, &format!("night {job} >&2; night {job} >&2; night {job} >&2; rm state; archives"));
+    let preview: Value = serde_json::from_str(&run(&site, &format!("back_up --dry-run --format json {job}"))).unwrap();
+    assert_eq!(preview["depends_on_level"], true);
+
+    let after = run(&site, &format!("night {job} >&2; archives"));
+    let deleted: Vec<&str> = before.lines().filter(|archive| !after.contains(archive)).collect();
+    assert_eq!(deleted.len(), 3);
+    for archive in deleted {
+        assert!(preview["expired"].to_string().contains(archive), "{archive}: {preview:#}");
+    }
+}
+
+#[test]
+fn status_looks_for_the_base_in_all_directories() {
+    let site = site();
+    let job = "-- tar -g state -c app";
+    run(&site, &format!("night {job}; mv b first; mkdir b; night {job}; night {job}"));
+    site.fails("veritar status b 1>&2", 1, &["its full backup is missing"]);
+    site.ok("veritar status b first");
+}
+
+#[test]
+fn status_misses_the_base_of_an_increment_by_date() {
+    let site = site();
+    let job = "-- tar --newer ./stamp -c app";
+    run(&site, &format!("touch -d 2001-01-01 stamp; night {job}; echo b/* > full; touch stamp; night {job}"));
+    site.ok("rm $(ls $(cat full) | grep tar$); veritar status b");
+    site.fails("rm -f $(cat full); veritar status b 1>&2", 1, &["which is missing"]);
+}
+
+#[test]
+fn a_rejected_archive_fails_without_its_report() {
+    let site = site();
+    site.fails("tar -cf a.tar.failed app; veritar verify --allow-unknown a.tar.failed 1>&2", 1, &["source/rejected"]);
+    site.ok("veritar verify --allow-unknown --severity source/rejected=info a.tar.failed");
+}

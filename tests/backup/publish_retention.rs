@@ -230,6 +230,7 @@ fn a_larger_archive_stays_until_a_newer_one_holds_half_as_much() {
     let reasons: Vec<_> = result.kept.iter().map(|(_, reasons)| reasons.as_slice()).collect();
     assert_eq!(reasons, [&[KeepReason::Larger][..], &[KeepReason::Last], &[KeepReason::Newest, KeepReason::Last]]);
     let [warning] = &result.warnings[..] else { panic!("{:?}", result.warnings) };
+    let warning = &warning.message;
     assert!(warning.contains("/a4 is kept") && warning.contains("contain less than half as much"), "{warning}");
     // A new archive holds enough.
     series.add("a7", 7, START + 7 * DAY);

@@ -152,3 +152,16 @@ fn late_and_damaged_par2_files_are_noticed() {
     let shell = Shell::new(&format!("{TAR}; par2 create -s1000 -c4 b/a.tar"));
     shell.fails(&format!("truncate -s 50 b/*.par2; {VERIFY}"), 1, &["warning[source/not-compared]"]);
 }
+
+#[test]
+fn lists_with_zero_bytes_or_a_mode_are_compared() {
+    for (needed, list) in [("sha256sum", "sha256sum -z"), ("shasum", "shasum -a 256 -U")] {
+        if !program(needed) {
+            continue;
+        }
+        let shell =
+            Shell::new(&format!("seq 999 > f; tar -cf a.tar f; cp a.tar b.tar; {list} a.tar b.tar > SHA256SUMS"));
+        shell.ok("veritar verify --allow-unknown b.tar");
+        shell.fails("sed -i s/^998$/000/ b.tar; veritar verify --allow-unknown b.tar", 1, &["SHA256SUMS"]);
+    }
+}

@@ -65,7 +65,14 @@ impl Increment<'_> {
     /// Where only listings tell the levels apart, a damaged archive may have been an increment.
     fn may_be_increment(&self, link: usize) -> bool {
         let is_unread = self.backups[link].condition != Condition::Intact && sample(self.records[link]).is_none();
-        self.backups[link].is_incremental || (self.needs_proof && is_unread && link > 0)
+        let may_have_listings = self.needs_proof || self.are_named_differentials(link);
+        self.backups[link].is_incremental || (may_have_listings && is_unread && link > 0)
+    }
+
+    /// Whether the names of both archives say `diff`, and tar's listings can show if that is wrong.
+    fn are_named_differentials(&self, link: usize) -> bool {
+        let has_listings = !has_only_sample(self.records[self.position]);
+        has_listings && [self.position, link].iter().all(|position| self.backups[*position].is_named_differential())
     }
 
     fn base_of(&self, link: usize) -> Option<usize> {
@@ -109,6 +116,9 @@ impl Increment<'_> {
         let is_usable = !self.backups[link].is_deleted && self.backups[link].condition == Condition::Intact;
         if is_usable || !self.may_be_increment(link) {
             return false;
+        }
+        if self.are_named_differentials(link) {
+            return true;
         }
         let has = |file: SampledFile| self.files.version_of(file).is_some();
         match sample(self.records[link]) {

@@ -3,7 +3,7 @@
 use jiff::{SignedDuration, Timestamp};
 use veritar_core::code::{self, Severity};
 use veritar_core::{Container, counted_as, escaped_short, shell_quoted};
-use veritar_history::document::{ChainPosition, Policy, Receipt, RunCode, RunFinding};
+use veritar_history::document::{ChainPosition, Policy, Receipt, RunFinding};
 use veritar_history::{ArchivedFiles, ChainLink, Level, MemberHashes};
 use veritar_verify::Verification;
 
@@ -126,7 +126,9 @@ impl ChainWatch {
         let level = record_level(receipt, &evidence, &earlier);
 
         if let Some(gap) = receipt.chain.as_ref().and_then(ChainPosition::describe_gap) {
-            receipt.add_warning(RunFinding::retention(format!("{gap}; make a full backup: {START_CHAIN}")));
+            let after = receipt.chain.as_ref().and_then(|chain| chain.gap_after.as_deref());
+            let subject = format!("gap after {}", after.unwrap_or_default());
+            receipt.add_warning(RunFinding::retention(subject, format!("{gap}; make a full backup: {START_CHAIN}")));
         }
         let confirmation = confirmation(receipt, directory);
         if let Some(doubted) = receipt.doubted_archive()
@@ -139,22 +141,25 @@ impl ChainWatch {
             );
             // The disk is filling up, so each run warns anew.
             let subject = if self.has_retention { receipt.archive.clone() } else { doubted };
-            receipt.add_warning(RunFinding::new(RunCode::Retention, subject, message));
+            receipt.add_warning(RunFinding::retention(subject, message));
         } else if level.is_unproved {
             let message = format!(
                 "this archive counts as an increment, because the command has --newer, and the files of its chain \
                  could not be compared with the source; to state the level, {STATE_LEVEL}, and give --newer only to \
                  the second; {confirmation}"
             );
-            receipt.add_warning(RunFinding::new(RunCode::Retention, "--newer", message));
+            receipt.add_warning(RunFinding::retention("--newer", message));
         } else if level.may_exclude_files && self.has_retention {
             let message = format!(
                 "this archive has most old files, but counts as an increment, because it lacks some that still exist; \
                  that is right after chmod or chown, and wrong after a new exclusion; {confirmation}"
             );
-            receipt.add_warning(RunFinding::new(RunCode::Retention, "exclusion", message));
+            receipt.add_warning(RunFinding::retention("exclusion", message));
         } else if self.stated == Some(Level::Full) && receipt.is_incremental() {
-            receipt.add_warning(RunFinding::retention("despite --level full, tar has written an increment".to_owned()));
+            receipt.add_warning(RunFinding::retention(
+                "--level full",
+                "despite --level full, tar has written an increment".to_owned(),
+            ));
         }
         if level.may_omit_unlisted_files { CensusUse::Ignore } else { CensusUse::Compare }
     }
@@ -209,7 +214,7 @@ pub(super) fn report_waiting_archives(
     }
 
     if last_full.is_none_or(|full| receipt.created.duration_since(full.created) > MAX_USUAL_CHAIN) {
-        receipt.add_warning(RunFinding::retention(format!(
+        receipt.add_warning(RunFinding::retention("no full backup", format!(
             "no archive is deleted, because the series has no recent full backup; {START_CHAIN}; if you know that an \
              archive is full, run `veritar series {} --full ARCHIVE`",
             shell_quoted(&directory.path().to_string_lossy())

@@ -5,7 +5,8 @@
 
 use std::path::PathBuf;
 use std::sync::Arc;
-use veritar_history::document::RunFinding;
+use veritar_history::Level;
+use veritar_history::document::{ChainPosition, Receipt};
 
 use super::succession::{assume_passed, choices_for, identify_secrets, join_series};
 use super::{BackupOptions, OnFailure, inspect, new_receipt};
@@ -14,6 +15,7 @@ use crate::error::BackupError;
 use crate::product::{Inspection, PlannedStep, Product};
 use crate::publish::{Expired, Pruner, expired_failed};
 use crate::receipt::{RecordRun as _, encoding_info};
+use crate::series::JoinedSeries;
 
 /// The result of a dry run.
 #[derive(Debug)]
@@ -30,6 +32,8 @@ pub struct Preview {
     pub warnings: Vec<String>,
     /// The archives that would be deleted, assuming that the new archive passes and is as large as the latest one.
     pub expired: Expired,
+    /// Whether some of them are only deleted if the new archive turns out to be a full backup.
+    pub depends_on_level: bool,
     /// The failed archives and failure reports that would be deleted.
     pub expired_failed: Expired,
 }
@@ -59,13 +63,24 @@ pub fn preview(
     if let Some(baseline) = &mut assumed.baseline {
         baseline.hide_losses(&choices_for(&receipt, options).accepted);
     }
-    let expired = pruner.predict_after(&assumed);
+    let mut expired = pruner.predict_after(&assumed);
+    let mut depends_on_level = false;
+    if assumed.may_be_incremental() && options.level != Some(Level::Incremental) {
+        // Only the archive shows its level, and a full backup lets the earlier chains expire.
+        assumed.chain = Some(ChainPosition::default());
+        assume_size_of_full_backup(&mut assumed, &series);
+        let after_full = pruner.predict_after(&assumed);
+        depends_on_level = after_full.archives.iter().any(|archive| !expired.archives.contains(archive));
+        if depends_on_level {
+            expired = with_deletions_of(after_full, expired);
+        }
+    }
     let expired_failed = match options.on_failure {
         OnFailure::KeepNewest(max_count) => expired_failed(&options.target, max_count, &series.id)?,
         OnFailure::Keep | OnFailure::Discard => Expired::default(),
     };
     for warning in expired.all_warnings().into_iter().chain(expired_failed.all_warnings()) {
-        receipt.add_warning(RunFinding::retention(warning));
+        receipt.add_warning(warning);
     }
 
     Ok(Preview {
@@ -74,7 +89,27 @@ pub fn preview(
         archive: options.target.path().join(&receipt.archive),
         warnings: receipt.warnings,
         expired,
+        depends_on_level,
         expired_failed,
         inspection,
     })
+}
+
+/// Gives `assumed` the size and the report of the largest earlier backup, so that no deletion is left out.
+fn assume_size_of_full_backup(assumed: &mut Receipt, series: &JoinedSeries) {
+    let Some(largest) = series.peers(assumed).into_iter().max_by_key(|earlier| earlier.content_size()) else { return };
+    assumed.report.clone_from(&largest.report);
+    assumed.bytes = largest.bytes;
+    assumed.content_bytes = largest.content_size();
+}
+
+/// Adds the archives that only the `other` prediction deletes.
+fn with_deletions_of(mut expired: Expired, other: Expired) -> Expired {
+    for archive in other.archives {
+        if !expired.archives.contains(&archive) {
+            expired.kept.retain(|(kept, _)| *kept != archive);
+            expired.archives.push(archive);
+        }
+    }
+    expired
 }

@@ -33,7 +33,7 @@ use std::time::{Duration, Instant};
 
 use tracing::debug;
 use veritar_core::{SecretProvider, code, escaped_path};
-use veritar_history::document::{Receipt, RunFinding, VerifiedBytes, named_series};
+use veritar_history::document::{Receipt, RunCode, RunFinding, VerifiedBytes, named_series};
 use veritar_verify::{ParityLayout, Verdict, Verification};
 
 use crate::context::BackupContext;
@@ -219,10 +219,11 @@ fn lock_and_inspect(
 
     for leftover in directory.leftovers() {
         let path = escaped_path(&leftover.path);
-        receipt.add_warning(match leftover.kept {
+        let message = match leftover.kept {
             None => format!("partial file of a crashed run: {path} (removed)"),
             Some(reason) => format!("partial file of another run: {path} (kept: {reason})"),
-        });
+        };
+        receipt.add_warning(RunFinding::new(RunCode::Advice, path.to_string(), message));
     }
 
     let pruner = Pruner::new(&directory, options.retention, Arc::clone(&context.stop));
@@ -345,7 +346,10 @@ fn run(
             // An incomplete baseline would end the protection of last copies. Without one, the next run continues from
             // the earlier receipts, and reads this archive.
             match directory.read_error() {
-                Some(error) => receipt.add_fact(Receipt::NOT_COMPARED_FACT, error),
+                Some(error) => {
+                    receipt.check_size(&choices_for(receipt, options), 0);
+                    receipt.add_fact(Receipt::NOT_COMPARED_FACT, error);
+                }
                 None => receipt.compare(baseline, census, is_secret, &choices_for(receipt, options)),
             }
         }
@@ -353,7 +357,7 @@ fn run(
         let predicted = pruner.predict_after(&assume_passed(&result.receipt, series));
         report_waiting_archives(&mut result.receipt, &predicted, series, directory);
         for warning in predicted.all_warnings() {
-            result.receipt.add_warning(RunFinding::retention(warning));
+            result.receipt.add_warning(warning);
         }
         // The links of a chain are only counted, because each receipt would otherwise repeat all of them.
         result.receipt.kept_beyond_policy = predicted.beyond_policy;
@@ -456,7 +460,7 @@ fn delete_expired(inspected: &mut InspectedBackup, options: &BackupOptions, resu
         result.expired_failed = directory.delete_expired_failed(max_count, &series.id, result.failed_file.as_deref());
     }
     for warning in result.expired.all_warnings().into_iter().chain(result.expired_failed.all_warnings()) {
-        result.receipt.add_warning(RunFinding::retention(warning));
+        result.receipt.add_warning(warning);
     }
 }
 

@@ -28,15 +28,18 @@ pub(super) fn join_series(
     let directory = options.target.path();
     let history = pruner.history()?;
     if let Some(error) = history.unreadable.first() {
-        receipt.add_warning(RunFinding::retention(format!(
-            "some receipts are unreadable ({} in total), so the retention policy neither counts nor \
+        receipt.add_warning(RunFinding::retention(
+            format!("{} unreadable receipts", history.unreadable.len()),
+            format!(
+                "some receipts are unreadable ({} in total), so the retention policy neither counts nor \
              deletes their archives; the first error is: {error}",
-            history.unreadable.len()
-        )));
+                history.unreadable.len()
+            ),
+        ));
     }
     if options.retention != Retention::default() {
         for warning in history.unmanaged_warnings(&directory) {
-            receipt.add_warning(RunFinding::retention(warning));
+            receipt.add_warning(warning);
         }
     }
 
@@ -209,7 +212,7 @@ pub(super) fn identify_secrets(
     receipt.secret = Some(comparison.secret);
 
     for warning in pruner.damage_warnings() {
-        receipt.add_warning(RunFinding::retention(warning));
+        receipt.add_warning(warning);
     }
     if let Some(archive) = comparison.changed_since {
         let archive = escaped_short(archive.as_bytes());
@@ -218,7 +221,7 @@ pub(super) fn identify_secrets(
             Some(_) => format!("the passphrase or key of this backup does not open {archive}"),
             None => format!("this backup is not encrypted, but {archive} is"),
         };
-        receipt.add_warning(RunFinding::retention(format!(
+        receipt.add_warning(RunFinding::retention(format!("secret of {archive}"), format!(
             "{change}; if the change is intended, keep the old secret as long as you need the earlier archives, and run \
              `veritar series {} --accept {name}`; otherwise correct it now, because veritar keeps only the newest archive \
              with the old secret",

@@ -10,7 +10,7 @@ use veritar_history::document::{Receipt, SeriesId};
 
 use super::files::Files;
 use super::receipts::{self, ArchiveState, StoredReceipts, archive_state};
-use super::retention::{Expired, delete};
+use super::retention::{Expired, delete, deletion_warning};
 use super::{PublishError, Target, TargetDirectory, names};
 
 /// Returns the failed archives that [`TargetDirectory::delete_expired_failed`] would delete. Takes no lock.
@@ -68,7 +68,7 @@ fn expire(
 ) -> Expired {
     let mut expired = Expired::default();
     let mut runs = failed_runs(files, series).unwrap_or_else(|error| {
-        expired.warnings.push(error.to_string());
+        expired.warnings.push(deletion_warning(files.path(), &error));
         Vec::new()
     });
 
@@ -93,7 +93,7 @@ fn expire(
         }
         match delete(&run) {
             Ok(()) => expired.archives.push(path),
-            Err(error) => expired.warnings.push(error.to_string()),
+            Err(error) => expired.warnings.push(deletion_warning(&path, &error)),
         }
     }
     expired

@@ -7,14 +7,14 @@
 //! PAR2 files hold recovery data for an archive, and are deleted with it.
 
 use std::collections::BTreeMap;
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::sync::atomic::AtomicBool;
 use std::time::Instant;
 
 use tracing::debug;
 use veritar_core::escaped_path;
-use veritar_history::document::{KeptArchive, Receipt, SeriesId};
+use veritar_history::document::{KeptArchive, Receipt, RunFinding, SeriesId};
 
 use super::deletion_plan::{DeletionPlan, Inventory, StoredArchive, StoredFileState, plan_at};
 use super::files::Files;
@@ -45,13 +45,15 @@ pub struct Expired {
     pub beyond_policy: Vec<KeptArchive>,
     /// Messages about all other problems: a directory that cannot be read or trusted, an archive that could not be
     /// checked or deleted, or an archive that is only kept because the newer ones may have lost data.
-    pub warnings: Vec<String>,
+    pub warnings: Vec<RunFinding>,
 }
 
 impl Expired {
     /// Reports why the policy could not be applied.
     fn nothing(reason: &str) -> Self {
-        Self { warnings: vec![format!("no archive was deleted: {reason}")], ..Self::default() }
+        let warning =
+            RunFinding::retention(RunFinding::stable_words(reason), format!("no archive was deleted: {reason}"));
+        Self { warnings: vec![warning], ..Self::default() }
     }
 
     /// Returns the number of archives that have expired, and are kept only for the sake of incremental backups.
@@ -60,24 +62,30 @@ impl Expired {
     }
 
     /// Returns [`Self::warnings`], plus a warning for each mismatched or damaged archive.
-    pub fn all_warnings(&self) -> Vec<String> {
+    pub fn all_warnings(&self) -> Vec<RunFinding> {
         let damaged = self.damaged.iter().map(|path| damage_warning(path));
         let mismatched = self.mismatched.iter().map(|path| {
-            format!(
-                "{} does not match its receipt, so it is neither counted nor deleted; check it with `veritar verify`",
-                escaped_path(path)
-            )
+            let state =
+                "does not match its receipt, so it is neither counted nor deleted; check it with `veritar verify`";
+            file_warning("mismatched", path, state)
         });
         damaged.chain(mismatched).chain(self.warnings.iter().cloned()).collect()
     }
 }
 
-fn damage_warning(path: &std::path::Path) -> String {
-    format!(
-        "{} is damaged (its digest differs from its receipt), so it does not count as a backup; check \
-         the disk or the store",
-        escaped_path(path)
-    )
+/// Says what is wrong with a file. The `kind` of problem and the path identify the warning.
+pub(super) fn file_warning(kind: &str, path: &Path, state: &str) -> RunFinding {
+    let path = escaped_path(path);
+    RunFinding::retention(format!("{kind} {path}"), format!("{path} {state}"))
+}
+
+pub(super) fn deletion_warning(path: &Path, error: &PublishError) -> RunFinding {
+    RunFinding::retention(format!("undeleted {}", escaped_path(path)), error.to_string())
+}
+
+fn damage_warning(path: &Path) -> RunFinding {
+    let state = "is damaged (its digest differs from its receipt), so it does not count as a backup; check the disk or the store";
+    file_warning("damaged", path, state)
 }
 
 /// Applies one retention policy to one directory. It remembers which archives it has read, so that a run reads each at
@@ -176,7 +184,7 @@ impl Pruner {
     }
 
     /// Returns a warning for each archive that [`Self::check`] found damaged.
-    pub(crate) fn damage_warnings(&self) -> Vec<String> {
+    pub(crate) fn damage_warnings(&self) -> Vec<RunFinding> {
         let damaged = self.checked.iter().filter(|(_, condition)| **condition == StoredFileState::Damaged);
         damaged.map(|(name, _)| damage_warning(&self.files.path_of(name))).collect()
     }
@@ -319,7 +327,7 @@ impl Pruner {
             };
             match deleted {
                 Ok(()) => expired.archives.push(path_of(receipt)),
-                Err(error) => expired.warnings.push(error.to_string()),
+                Err(error) => expired.warnings.push(deletion_warning(&path_of(receipt), &error)),
             }
         }
 
@@ -327,29 +335,25 @@ impl Pruner {
         for (reason, kept) in plan.beyond_policy() {
             // The backup that gave rise to any other reason has warned about it.
             if matches!(reason, KeepReason::Larger | KeepReason::PossibleLoss) {
-                expired.warnings.push(format!(
-                    "{} is kept although it has expired, because {}",
-                    escaped_path(&self.files.path_of(&kept.archive)),
-                    kept.explain(&self.files.path().to_string_lossy())
-                ));
+                let cause = kept.explain(&self.files.path().to_string_lossy());
+                let state = format!("is kept although it has expired, because {cause}");
+                expired.warnings.push(file_warning("kept", &self.files.path_of(&kept.archive), &state));
             }
             expired.beyond_policy.push(kept);
         }
 
         for receipt in &plan.missing_bases {
-            expired.warnings.push(format!(
-                "{} is missing, but an archive on hold builds on it; put it back, or end the hold",
-                escaped_path(&path_of(receipt))
-            ));
+            let state = "is missing, but an archive on hold builds on it; put it back, or end the hold";
+            expired.warnings.push(file_warning("missing", &path_of(receipt), state));
         }
         for archive in &plan.suspect {
             let path = path_of(&archive.receipt);
             match &archive.condition {
                 StoredFileState::Damaged => expired.damaged.push(path),
-                StoredFileState::Unverifiable(reason) => expired.warnings.push(format!(
-                    "{} could not be checked, so it does not replace older archives: {reason}",
-                    escaped_path(&path)
-                )),
+                StoredFileState::Unverifiable(reason) => {
+                    let state = format!("could not be checked, so it does not replace older archives: {reason}");
+                    expired.warnings.push(file_warning("unchecked", &path, &state));
+                }
                 _ => {
                     let order = archive.receipt.order_in_series();
                     if plan.kept.iter().all(|(good, _)| good.order_in_series() < order) {

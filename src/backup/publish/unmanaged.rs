@@ -6,9 +6,11 @@ use std::collections::BTreeSet;
 use std::path::Path;
 
 use veritar_core::{escaped_message, escaped_path, shell_quoted};
+use veritar_history::document::RunFinding;
 use veritar_verify::{has_archive_suffix, par2_base};
 
 use super::receipts::StoredReceipts;
+use super::retention::file_warning;
 use super::{PublishError, names};
 use crate::naming::has_time_suffix;
 
@@ -17,21 +19,21 @@ const MAX_NAMED: usize = 20;
 
 impl StoredReceipts {
     /// Returns a warning for each archive in `directory` whose receipt is missing or invalid.
-    pub fn unmanaged_warnings(&self, directory: &Path) -> Vec<String> {
+    pub fn unmanaged_warnings(&self, directory: &Path) -> Vec<RunFinding> {
         let managed: BTreeSet<&str> = self.receipts.iter().map(|receipt| receipt.archive.as_str()).collect();
         let is_unmanaged = |name: &&String| !managed.contains(name.as_str()) && self.is_archive(name);
         let unmanaged: Vec<&String> = self.names.iter().filter(is_unmanaged).collect();
 
         let mut warnings = Vec::new();
         for name in unmanaged.iter().take(MAX_NAMED) {
-            warnings.push(format!(
-                "{} has no valid receipt, so it is neither counted nor deleted; restore its receipt, or move it away",
-                escaped_path(&directory.join(name))
-            ));
+            let state =
+                "has no valid receipt, so it is neither counted nor deleted; restore its receipt, or move it away";
+            warnings.push(file_warning("unmanaged", &directory.join(name), state));
         }
         if unmanaged.len() > MAX_NAMED {
-            warnings.push(format!(
-                "more than {MAX_NAMED} archives have no valid receipt; only the first {MAX_NAMED} are listed"
+            warnings.push(RunFinding::retention(
+                "more unmanaged archives",
+                format!("more than {MAX_NAMED} archives have no valid receipt; only the first {MAX_NAMED} are listed"),
             ));
         }
         warnings

@@ -2,7 +2,7 @@
 //!
 //! The doc comments of the serialized types are the descriptions in the published JSON Schema.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeSet;
 
 use schemars::JsonSchema;
 use serde::Serialize;
@@ -106,21 +106,5 @@ impl JobStatus {
         self.chain_gap = self.chain_gap.take().or(receipt.chain.as_ref().and_then(ChainPosition::describe_gap));
         let retention = receipt.facts.get(Receipt::RETENTION_FACT).map(|text| escaped_message(text));
         self.retention = self.retention.take().or(retention);
-    }
-}
-
-/// Names the first archive that `last` needs, and that is gone together with its receipt. An archive whose receipt
-/// remains may only have been moved to other storage.
-pub(super) fn describe_missing_link<'r>(last: &'r Receipt, all: impl Iterator<Item = &'r Receipt>) -> Option<String> {
-    let mut by_archive: BTreeMap<&String, &Receipt> = all.map(|receipt| (&receipt.archive, receipt)).collect();
-    let mut link = last;
-    // Each round takes one receipt, so the loop ends.
-    loop {
-        let base = link.chain.as_ref().filter(|chain| chain.is_confirmed)?.builds_on.last()?;
-        let Some(receipt) = by_archive.remove(base) else {
-            let [own, base] = [&link.archive, base].map(|name| escaped_short(name.as_bytes()));
-            return Some(format!("{own} needs {base}, which is missing"));
-        };
-        link = receipt;
     }
 }

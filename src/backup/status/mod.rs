@@ -11,6 +11,7 @@
 //!
 //! A *good* backup has passed verification, and its archive still exists.
 
+mod bases;
 mod jobs;
 mod prometheus;
 mod receipts;
@@ -33,8 +34,9 @@ use veritar_history::{AgeLimit, Baseline, Grouping, Loss, SeriesPosition, Series
 use veritar_report::schema_of;
 
 use crate::publish::Target;
+use bases::{Bases, MissingBase};
 use jobs::JobStatus;
-use receipts::{FoundRun, RunKind};
+use receipts::{FoundRun, RunKind, TargetRuns};
 use shrinkage::Shrinkage;
 
 /// The number of seconds by which the clocks of two machines may differ.
@@ -208,8 +210,10 @@ impl Status {
             overall: Overall::Pass,
             known: BTreeSet::new(),
         };
-        for target in targets {
-            status.add_target(target, expected, now);
+        let directories: Vec<TargetRuns<'_>> = targets.iter().map(|target| TargetRuns::read(target, now)).collect();
+        let bases = Bases::new(directories.iter().flat_map(TargetRuns::passed_receipts));
+        for directory in &directories {
+            status.add_target(directory, &bases, expected, now);
         }
         status.check_expected(expected);
         status.verdict = status.overall.as_str();
@@ -241,10 +245,10 @@ impl Status {
         self.series.iter().filter(has_same_name).count() > 1
     }
 
-    fn add_target(&mut self, target: &Target, expected: &Expectations, now: jiff::Timestamp) {
+    fn add_target(&mut self, runs: &TargetRuns<'_>, bases: &Bases<'_>, expected: &Expectations, now: jiff::Timestamp) {
+        let TargetRuns { target, found, problems } = runs;
         let path = escaped_path(&target.path()).to_string();
-        let mut problems = Vec::new();
-        let (found, decisions) = match receipts::read(target, now, &mut problems) {
+        let (found, decisions) = match found {
             Ok(found) => found,
             Err(error) => {
                 self.folders.push(Folder { path, series: 0 });
@@ -253,7 +257,7 @@ impl Status {
         };
         let is_empty = found.is_empty();
         for (verdict, problem) in problems {
-            self.add_problem(verdict, problem);
+            self.add_problem(*verdict, problem.clone());
         }
 
         let mut series = Vec::new();
@@ -261,11 +265,11 @@ impl Status {
             let newest = runs.iter().max_by_key(|run| (run.kind == RunKind::Good, run.run.created_seconds));
             let archive = newest.map(|run| target.path().join(&run.run.archive));
             let table = archive.and_then(|archive| expected.grouping.tables.of(&archive.to_string_lossy()));
-            if self.select(&product, &id, &runs, table, expected) {
+            if self.select(product, id, runs, table, expected) {
                 let max_age = expected.max_age.map(|age| SignedDuration::try_from(age).unwrap_or(SignedDuration::MAX));
                 let deadline =
                     Deadline { limit: AgeLimit::of(table, max_age, None), now, zone: &expected.grouping.zone };
-                series.push(Series::new(&path, product, id, runs, &decisions, deadline));
+                series.push(Series::new(&path, product.clone(), id.clone(), runs, decisions, bases, deadline));
             }
         }
 
@@ -357,11 +361,12 @@ impl Series {
         folder: &str,
         product: String,
         SeriesId { name, machine, host: clone_host, .. }: SeriesId,
-        mut runs: Vec<FoundRun>,
+        runs: &[FoundRun],
         decisions: &SeriesDecisions,
+        bases: &Bases<'_>,
         deadline: Deadline<'_>,
     ) -> Self {
-        let runs = oldest_first(&mut runs, deadline.now);
+        let runs = oldest_first(runs, deadline.now);
 
         let latest_fact = |name: &str| runs.iter().rev().find_map(|run| run.facts.get(name).cloned());
         let host = clone_host.clone().or_else(|| latest_fact("host"));
@@ -381,8 +386,11 @@ impl Series {
         let comparable: Vec<&FoundRun> = runs.iter().copied().filter(is_comparable).collect();
         let receipts: Vec<&Receipt> = comparable.iter().map(|run| &run.receipt).collect();
         let mut jobs = JobStatus::of(&receipts, decisions);
-        let with_receipts = runs.iter().filter(|run| run.kind != RunKind::Failed).map(|run| &run.receipt);
-        jobs.chain_gap = jobs.chain_gap.or_else(|| jobs::describe_missing_link(&last_good?.receipt, with_receipts));
+        match last_good.and_then(|last| bases.find_missing(&last.receipt)) {
+            Some(MissingBase::Certain(gap)) => jobs.chain_gap = jobs.chain_gap.or(Some(gap)),
+            Some(MissingBase::Possible(warning)) => jobs.may_be_incomplete.push(warning),
+            None => {}
+        }
         let is_of_last_job = |run: &&FoundRun| {
             run.receipt.job.is_none() || last_good.is_some_and(|last| last.receipt.is_of_job(&run.receipt))
         };
@@ -442,12 +450,13 @@ impl Series {
 }
 
 /// Puts the runs of a series in order, oldest first.
-fn oldest_first(runs: &mut [FoundRun], now: jiff::Timestamp) -> Vec<&FoundRun> {
+fn oldest_first(runs: &[FoundRun], now: jiff::Timestamp) -> Vec<&FoundRun> {
     // The archive name breaks ties, because `in_order` is stable.
+    let mut runs: Vec<&FoundRun> = runs.iter().collect();
     runs.sort_by(|first, second| first.run.archive.cmp(&second.run.archive));
 
-    let positions: Vec<SeriesPosition<'_>> = runs.iter().map(FoundRun::position).collect();
-    in_order(&positions, now).into_iter().filter_map(|index| runs.get(index)).collect()
+    let positions: Vec<SeriesPosition<'_>> = runs.iter().map(|run| run.position()).collect();
+    in_order(&positions, now).into_iter().filter_map(|index| runs.get(index).copied()).collect()
 }
 
 /// Returns the verdict on an active series, with the problem if there is one.

@@ -40,11 +40,11 @@ const METRICS: &[Metric] = &[
     },
 ];
 
-/// Writes the state as metrics.
+/// Writes the state as metrics. `run` tells the verdict from that in other files of the same collector.
 ///
 /// # Errors
 /// Fails if the output cannot be written.
-pub fn write_status_metrics(out: &mut dyn Write, status: &Status) -> io::Result<()> {
+pub fn write_status_metrics(out: &mut dyn Write, status: &Status, run: Option<&str>) -> io::Result<()> {
     let mut metrics = Metrics::default();
     for Metric { name, help, value } in METRICS {
         let mut metric = metrics.gauge(name, help);
@@ -71,6 +71,8 @@ pub fn write_status_metrics(out: &mut dyn Write, status: &Status) -> io::Result<
     for directory in &status.folders {
         metric.sample(&[("folder", &directory.path)], directory.series);
     }
+
+    metrics.add_run_verdict(run.map(|run| ("run", run)).as_slice(), status.overall);
 
     out.write_all(metrics.into_text().as_bytes())?;
     out.flush()

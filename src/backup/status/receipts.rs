@@ -47,8 +47,28 @@ impl RunKind {
     }
 }
 
+/// The result of reading the receipts in one directory.
+pub(super) struct TargetRuns<'t> {
+    pub(super) target: &'t Target,
+    pub(super) found: Result<(RunsBySeries, SeriesDecisions), PublishError>,
+    /// A verdict and a message for each file that cannot be used.
+    pub(super) problems: Vec<(Overall, String)>,
+}
+
+impl<'t> TargetRuns<'t> {
+    pub(super) fn read(target: &'t Target, now: jiff::Timestamp) -> Self {
+        let mut problems = Vec::new();
+        Self { target, found: read(target, now, &mut problems), problems }
+    }
+
+    pub(super) fn passed_receipts(&self) -> impl Iterator<Item = &Receipt> {
+        let runs = self.found.iter().flat_map(|(series, _)| series.values().flatten());
+        runs.filter(|run| run.kind != RunKind::Failed).map(|run| &run.receipt)
+    }
+}
+
 /// Reads the receipts in `target`. For each file that cannot be used, it adds a verdict and a message to `problems`.
-pub(super) fn read(
+fn read(
     target: &Target,
     now: jiff::Timestamp,
     problems: &mut Vec<(Overall, String)>,

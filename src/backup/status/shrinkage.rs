@@ -33,7 +33,9 @@ impl Shrinkage {
             return None;
         }
 
-        for run in earlier.iter().rev() {
+        let is_accepted =
+            |run: &FoundRun| last.receipt.accepted_shrinkage.is_some_and(|time| run.receipt.created < time);
+        for run in earlier.iter().rev().filter(|run| !is_accepted(run)) {
             let Some(earlier_size) = run.receipt.size() else { continue };
             if let Some((content_bytes, earlier_content_bytes)) = size.change_since(earlier_size).shrinkage() {
                 return Some(Self { content_bytes, earlier_content_bytes, archive: Some(run.run.archive.clone()) });

@@ -65,10 +65,15 @@ pub(super) struct BackupInfo {
     pub(super) backup_state: String,
     pub(super) node_location: String,
     pub(super) short_error: String,
-    #[serde(rename = "created_at")]
+    #[serde(rename = "created_at", deserialize_with = "text_or_null")]
     pub(super) created: String,
-    #[serde(rename = "completed_at")]
+    #[serde(rename = "completed_at", deserialize_with = "text_or_null")]
     pub(super) completed: String,
+}
+
+/// The vendor does not say how the time of an unfinished backup is written.
+fn text_or_null<'de, D: serde::Deserializer<'de>>(deserializer: D) -> Result<String, D::Error> {
+    Option::deserialize(deserializer).map(Option::unwrap_or_default)
 }
 
 impl BackupInfo {

@@ -8,7 +8,7 @@ use clap::builder::{OsStringValueParser, TypedValueParser as _};
 use clap::{Args as ClapArgs, ValueHint};
 use veritar_backup::{Expired, Pruner, Retention, Target, TargetDirectory};
 use veritar_core::{escaped, escaped_path};
-use veritar_history::document::SeriesId;
+use veritar_history::document::{RunFinding, SeriesId};
 
 use crate::cli::args::keep::KeepArgs;
 use crate::cli::terminal::exit::{CliError, Exit};
@@ -131,6 +131,6 @@ fn show(out: &mut dyn Write, target: &Target, series: &SeriesId, result: &Expire
     show_warnings(out, &result.all_warnings())
 }
 
-fn show_warnings(out: &mut dyn Write, warnings: &[String]) -> io::Result<()> {
-    warnings.iter().try_for_each(|warning| writeln!(out, "warning: {warning}"))
+fn show_warnings(out: &mut dyn Write, warnings: &[RunFinding]) -> io::Result<()> {
+    warnings.iter().try_for_each(|warning| writeln!(out, "warning: {}", warning.message))
 }

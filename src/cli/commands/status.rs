@@ -112,14 +112,14 @@ pub(crate) fn run(args: &StatusArgs) -> Result<Exit, CliError> {
     let is_silent = args.quiet && exit == Exit::Pass && args.format == StatusFormat::Text;
     if !is_silent {
         let written = match args.format {
-            StatusFormat::Text => write(&mut output::text(), args.format, &status),
-            _ => write(&mut TextOutput::new(output::buffered(), None), args.format, &status),
+            StatusFormat::Text => write(&mut output::text(), args.format, &status, None),
+            _ => write(&mut TextOutput::new(output::buffered(), None), args.format, &status, None),
         };
         errors.extend(written.err().map(|error| CliError::output(&error)));
     }
     for file in reports {
-        let written =
-            file.write(|out| out.write_all(output::plain_text(|text| write(text, file.format, &status))?.as_bytes()));
+        let text = output::plain_text(|text| write(text, file.format, &status, Some(&file.name())));
+        let written = file.write(|out| out.write_all(text?.as_bytes()));
         errors.extend(written.err());
     }
     for error in errors.iter() {
@@ -147,10 +147,10 @@ fn expectations(args: &StatusArgs) -> Expectations {
     expected
 }
 
-fn write(out: &mut dyn TextWriter, format: StatusFormat, status: &Status) -> std::io::Result<()> {
+fn write(out: &mut dyn TextWriter, format: StatusFormat, status: &Status, run: Option<&str>) -> std::io::Result<()> {
     match format {
         StatusFormat::Text => write_status(out, status),
-        StatusFormat::Prometheus => write_status_metrics(out, status),
+        StatusFormat::Prometheus => write_status_metrics(out, status, run),
         StatusFormat::Json => write_json(&mut JsonOutput::new(out, JsonLayout::Indented), status),
         StatusFormat::Jsonl => write_json(&mut JsonOutput::new(out, JsonLayout::OneLine), status),
     }

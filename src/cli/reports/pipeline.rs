@@ -8,7 +8,8 @@ use veritar_core::code::{self, Severity};
 use veritar_core::{Finding, Location};
 use veritar_history::document::{ArchiveRecord, Overall};
 use veritar_report::{
-    ReportedArchives, VerificationRun, write_github, write_github_summary, write_junit, write_prometheus, write_sarif,
+    Metrics, ReportedArchives, VerificationRun, write_github, write_github_summary, write_junit, write_prometheus,
+    write_sarif,
 };
 
 use crate::cli::args::VerdictFormat;
@@ -21,6 +22,7 @@ pub(crate) struct PipelineFormat {
     write_rows: fn(&mut dyn Write, ReportedArchives<'_>, &VerificationRun<'_>) -> io::Result<()>,
     /// Whether it shows the findings of a row, and not its verdict.
     has_only_findings: bool,
+    is_metrics: bool,
 }
 
 impl PipelineFormat {
@@ -37,11 +39,30 @@ impl PipelineFormat {
             | VerdictFormat::Html
             | VerdictFormat::Intoto => return None,
         };
-        Some(Self { write_rows, has_only_findings: matches!(format, VerdictFormat::Sarif | VerdictFormat::Github) })
+        let has_only_findings = matches!(format, VerdictFormat::Sarif | VerdictFormat::Github);
+        Some(Self { write_rows, has_only_findings, is_metrics: format == VerdictFormat::Prometheus })
     }
 
     /// Writes the `rows` of a run with this `verdict`. `reason` explains a verdict that no row accounts for.
     pub(crate) fn write(
+        &self,
+        out: &mut dyn Write,
+        rows: ReportedArchives<'_>,
+        run: &VerificationRun<'_>,
+        verdict: Overall,
+        reason: &str,
+    ) -> io::Result<()> {
+        self.write_all_rows(out, rows, run, verdict, reason)?;
+        if self.is_metrics {
+            // The rows cannot show it, because an audit is ready despite an older archive that fails.
+            let mut metrics = Metrics::default();
+            metrics.add_run_verdict(&[], verdict);
+            out.write_all(metrics.into_text().as_bytes())?;
+        }
+        Ok(())
+    }
+
+    fn write_all_rows(
         &self,
         out: &mut dyn Write,
         rows: ReportedArchives<'_>,

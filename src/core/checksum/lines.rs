@@ -3,6 +3,7 @@
 //! ```text
 //! DIGEST  name                          sha256sum, md5sum, shasum, dpkg, BagIt
 //! DIGEST *name                          the same programs in binary mode
+//! DIGEST Uname                          shasum --UNIVERSAL, which does not change a binary file
 //! \DIGEST  name with \\ and \n          the same programs, for a name that needs escapes
 //! DIGEST                                a file that contains only a digest
 //! SHA256 (name) = DIGEST                sha256sum --tag, BSD
@@ -40,6 +41,15 @@ pub struct ListedFile {
     pub digest: Option<(ChecksumAlgorithm, Vec<u8>)>,
     /// Whether only the length of the digest suggests its algorithm.
     pub is_algorithm_assumed: bool,
+    /// Whether a single space separates the name from the digest.
+    may_have_mode: bool,
+}
+
+impl ListedFile {
+    /// Returns the other reading of a name that begins with `U`, which is also how `shasum --UNIVERSAL` marks a line.
+    pub fn name_without_mode(&self) -> Option<&[u8]> {
+        self.name.strip_prefix(b"U").filter(|_| self.may_have_mode)
+    }
 }
 
 /// Reads a checksum file line by line.
@@ -76,6 +86,15 @@ const HEADINGS: [&[u8]; 11] = [
 ];
 
 impl ChecksumLines {
+    /// Returns the byte that ends the lines of a decoded checksum file. `sha256sum -z` uses a zero byte.
+    pub fn line_end(text: &[u8]) -> u8 {
+        match text {
+            [.., last, 0] if !matches!(last, 0 | b'\n') => 0,
+            _ if text.contains(&b'\n') => b'\n',
+            _ => b'\r',
+        }
+    }
+
     /// Parses a line, given without its line feed. An empty line completes a `Format-List` entry and returns its file.
     pub fn line(&mut self, line: &[u8]) -> ChecksumLine {
         let line = line.strip_suffix(b"\r").unwrap_or(line);
@@ -172,7 +191,8 @@ fn parse_unix_line(line: &[u8]) -> Option<ListedFile> {
     };
     let (name, digest) = parse_untagged(line).or_else(|| parse_tagged(line))?;
     let name = if is_escaped { unescape(name) } else { name.to_vec() };
-    Some(digest.of_file(name))
+    let may_have_mode = line.splitn(2, |byte| *byte == b' ').nth(1).is_some_and(|rest| rest.starts_with(b"U"));
+    Some(ListedFile { may_have_mode, ..digest.of_file(name) })
 }
 
 /// A well-formed digest in a checksum file.
@@ -191,7 +211,7 @@ impl ListedDigest {
             Self::Supported(algorithm, digest) | Self::Assumed(algorithm, digest) => Some((algorithm, digest)),
             Self::Unsupported => None,
         };
-        ListedFile { name, digest, is_algorithm_assumed }
+        ListedFile { name, digest, is_algorithm_assumed, may_have_mode: false }
     }
 }
 

@@ -39,6 +39,12 @@ impl ItemChoices {
         named.filter_map(|accepted| Some(accepted.occasion.as_ref()?.since.as_second()))
     }
 
+    /// Whether the user has accepted all that the backup at `time` was the first to lack.
+    pub fn accepts_backup(&self, time: Timestamp) -> bool {
+        let mut for_all_items = self.accepted.iter().chain(&self.silenced).filter(|loss| loss.is_for_all_items());
+        for_all_items.any(|loss| loss.occasion.as_ref().is_some_and(|only| only.since.as_second() == time.as_second()))
+    }
+
     /// Returns the decisions without the acceptances that name only an item. Returns `None` if there are none of those.
     pub fn only_exact(&self) -> Option<Self> {
         let mut exact = self.clone();

@@ -3,6 +3,7 @@
 //! The doc comments of the types that derive `JsonSchema` become the descriptions in the published schemas.
 
 use std::borrow::Cow;
+use std::collections::btree_map::Entry;
 use std::collections::{BTreeMap, BTreeSet};
 
 use jiff::Timestamp;
@@ -335,11 +336,17 @@ impl Baseline {
         self.keep_remainders(&previous, choices);
         self.find_superseded(&stored, &previous, choices);
         self.allow_for_increments(completeness, &previous);
-        self.find_absences(&stored, &previous, choices);
+        self.forget_new_mail(census);
+        let renamed = self.find_absences(&stored, &previous, choices);
 
         let is_size_known = !census.is_incremental;
         for (name, item) in census.items.iter().filter(|(_, item)| item.amount() > 0) {
-            let tracked = self.items.entry(self.stored_name(name).into_owned()).or_default();
+            let tracked = match self.items.entry(self.stored_name(name).into_owned()) {
+                Entry::Occupied(known) if item.kind == ItemKind::Unread && known.get().item.kind != item.kind => {
+                    continue;
+                }
+                entry => entry.or_default(),
+            };
             if !tracked.is_lost() || !tracked.has_collapsed(item, is_size_known) {
                 // A database that is the whole backup matters, however small it is.
                 tracked.see(
@@ -351,6 +358,9 @@ impl Baseline {
                     tracked.establish();
                 }
             }
+        }
+        for (name, streak) in renamed {
+            self.items.entry(name).and_modify(|tracked| tracked.continue_streak(streak));
         }
         self.backups = self.backups.saturating_add(1);
         self.backups_with_objects = self.backups_with_objects.saturating_add((!census.objects.is_empty()).into());
@@ -368,6 +378,18 @@ impl Baseline {
         self.joined.retain(|joined| !joined.items.is_empty() || !joined.superseded.is_empty());
     }
 
+    /// In a Maildir, mail moves from `new` to `cur` when it is read. Its files still count for the mailbox.
+    fn forget_new_mail(&mut self, census: &Census) {
+        for mailbox in census.items.keys().filter_map(|name| name.strip_suffix("cur")) {
+            if mailbox.is_empty() || mailbox.ends_with('/') {
+                let name = self.stored_name(&format!("{mailbox}new")).into_owned();
+                if self.items.get(&name).is_some_and(|new| !new.is_lost() && new.item.naming != Naming::Path) {
+                    self.items.remove(&name);
+                }
+            }
+        }
+    }
+
     /// Accepting a loss does not give up the files that were still there, even if they vanish in the same night.
     fn keep_remainders(&mut self, previous: &Sighting, choices: &ItemChoices) {
         let mut items = std::mem::take(&mut self.items);
@@ -381,20 +403,17 @@ impl Baseline {
         self.items = items;
     }
 
-    fn find_absences(&mut self, census: &Census, previous: &Sighting, choices: &ItemChoices) {
+    /// Returns the new name and the streak of each item that has moved.
+    fn find_absences(&mut self, census: &Census, previous: &Sighting, choices: &ItemChoices) -> Vec<(String, u64)> {
         // In a backup of logs, nothing is volatile.
         let is_all_volatile =
             self.items.values().all(|tracked| tracked.item.is_volatile || tracked.item.naming != Naming::None);
         // Most backups lack nothing, and need no search.
         let mut moves = None;
         let new_moves = || Moves::new(&self.items, census, self.backups == 1);
-        let (mut changed, mut accepted_databases) = (Vec::new(), Vec::new());
+        let (mut changed, mut accepted_databases, mut renamed) = (Vec::new(), Vec::new(), Vec::new());
         for (name, tracked) in &self.items {
-            // A directory that takes the name of a database does not replace it.
-            let is_same_kind = |kind| {
-                kind != ItemKind::Unread && (kind == ItemKind::Database || tracked.item.kind != ItemKind::Database)
-            };
-            let now = census.items.get(name).filter(|now| is_same_kind(now.kind));
+            let now = census.items.get(name).filter(|now| tracked.is_comparable_with(now));
             if now.is_some_and(|now| !tracked.has_collapsed(now, !census.is_incremental)) {
                 continue;
             }
@@ -411,6 +430,10 @@ impl Baseline {
             let is_rotated = is_absent && tracked.absence.is_none() && census.has_rotated_away(name, &tracked.item);
             let is_unwatched =
                 !is_absent && !tracked.is_lost() && census.has_left_out(name, &tracked.item, tracked.key());
+            if moved == Some(Move::Certain) && !tracked.is_volatile() {
+                let new_name = moves.as_ref().and_then(|moves| moves.new_name(name));
+                renamed.extend(new_name.map(|new_name| (new_name.to_owned(), tracked.streak)));
+            }
             if moved == Some(Move::Certain) || is_accepted || is_rotated || is_unwatched {
                 changed.push((name.clone(), None));
                 continue;
@@ -451,6 +474,7 @@ impl Baseline {
                 None => self.items.remove(&name),
             };
         }
+        renamed
     }
 
     /// Whether the directory `name` has shrunk only because it has lost subdirectories, and those losses are accepted.

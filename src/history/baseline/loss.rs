@@ -173,7 +173,12 @@ impl Loss {
         finding
     }
 
-    /// Describes the loss in one line that stays the same in later backups, so that it is new only once.
+    /// Identifies the loss in later backups, so that it is new only once.
+    pub(crate) fn identity(&self) -> String {
+        format!("{} {} {}", self.code().id, self.name, self.last.archive)
+    }
+
+    /// Describes the loss in one line.
     pub fn warning(&self, series: &str) -> String {
         let is_name_hidden = self.is_sealed && !self.object.is_some_and(ObjectKind::is_of_swarm);
         let hint = if is_name_hidden { "; `veritar audit` shows the name" } else { "" };

@@ -18,12 +18,13 @@ pub(super) enum Move {
     Possible,
 }
 
-/// The new databases and tables among which a successor is searched.
+/// The new databases, tables or unread members among which a successor is searched.
 #[derive(PartialEq, Eq, PartialOrd, Ord)]
 enum Candidates<'a> {
     Namesakes(ItemKind, &'a str),
     TablesOf(&'a str),
     Databases,
+    Unread { bytes: u64 },
 }
 
 impl<'a> Candidates<'a> {
@@ -83,6 +84,9 @@ impl<'a> Moves<'a> {
             match item.kind {
                 _ if item.object.is_some() => {}
                 ItemKind::Database | ItemKind::Table if item.amount() > 0 => moves.add_data(name, item),
+                ItemKind::Unread if moves.previous(name).is_none() => {
+                    moves.new_data.entry(Candidates::Unread { bytes: item.bytes }).or_default().insert(name, item);
+                }
                 _ => moves.grown_directories.extend(moves.destination(name).filter(|directory| {
                     item.amount() > directory.previous_files || item.bytes > directory.previous_bytes
                 })),
@@ -120,9 +124,23 @@ impl<'a> Moves<'a> {
             ItemKind::Database | ItemKind::Table if self.census.items.contains_key(name) && !name.is_empty() => None,
             ItemKind::Database | ItemKind::Table => self.find_successor(name, gone),
             ItemKind::File => None,
+            ItemKind::Unread => self.find_unread(name, &gone.item),
             _ => self.find_files(name, &gone.item),
         };
         found.or_else(|| self.has_moved_into_gap(name, &gone.item).then_some(Move::Certain))
+    }
+
+    /// Returns the new name of an item that [`Self::find`] has found.
+    pub(super) fn new_name(&self, name: &str) -> Option<&'a str> {
+        self.moved.get(name).copied()
+    }
+
+    /// Only its exact size identifies a member that veritar cannot read.
+    fn find_unread(&mut self, name: &'a str, old: &Item) -> Option<Move> {
+        let successor = self.first_new(&Candidates::Unread { bytes: old.bytes }, |_| true)?;
+        self.new_data.get_mut(&Candidates::Unread { bytes: old.bytes })?.remove(successor);
+        self.moved.insert(name, successor);
+        Some(Move::Certain)
     }
 
     /// Whether a parent of the item has moved to a place where such items are not all recorded.
@@ -185,10 +203,10 @@ impl<'a> Moves<'a> {
         let [namesakes, others] = Candidates::around(name, old.kind);
         let successor = self.first_new(&namesakes, is_unharmed).or_else(|| self.first_new(&others, has_same_data))?;
         self.take(successor, old.kind);
+        self.moved.insert(name, successor);
         if is_table {
             return Some(Move::Certain);
         }
-        self.moved.insert(name, successor);
 
         let mut remaining = self.remaining_databases.iter();
         let has_twin =
@@ -236,9 +254,12 @@ impl<'a> Moves<'a> {
             (files, bytes) = (files.saturating_sub(old.amount()), bytes.saturating_sub(old.bytes));
         }
         let (more_files, more_bytes) = (item.amount().saturating_sub(files), item.bytes.saturating_sub(bytes));
-        let has_room = self.census.is_incremental || more_bytes.saturating_mul(2) >= old.bytes;
-        let has_same_names =
-            !is_parent && has_room && old.names.resembles(item.names) && more_files.saturating_mul(2) >= old.amount();
+        // A directory from the same template has the same names too.
+        let has_same_size = self.census.is_incremental || are_alike(old.bytes, more_bytes);
+        let has_same_names = !is_parent
+            && has_same_size
+            && old.names.resembles(item.names)
+            && more_files.saturating_mul(2) >= old.amount();
         // Files that have moved up, or into a larger directory, do not determine its smallest hashes.
         let is_merged = (files > 0 || is_parent)
             && old.names.may_be_in(item.names)

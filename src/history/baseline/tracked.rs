@@ -140,10 +140,32 @@ impl Tracked {
         }
     }
 
+    /// Continues the record of an item that has moved here, and that was in `streak` backups in a row.
+    pub(super) fn continue_streak(&mut self, streak: u64) {
+        if self.absence.is_none() {
+            self.streak = self.streak.max(streak.saturating_add(1));
+        }
+    }
+
+    /// Whether `now`, which has the name of this item, can stand for it.
+    pub(super) fn is_comparable_with(&self, now: &Item) -> bool {
+        match (self.item.kind, now.kind) {
+            // Earlier releases record no size for such a member, and neither does a run that skips it.
+            (ItemKind::Unread, ItemKind::Unread) => now.unreadable.is_some() || now.bytes > 0,
+            (_, ItemKind::Unread) => false,
+            // A directory that takes the name of a database does not replace it.
+            (ItemKind::Database, kind) => kind == ItemKind::Database,
+            _ => true,
+        }
+    }
+
     /// Whether too little is left in `now`. The smaller of the last two amounts counts, which ignores a peak.
     pub(super) fn has_collapsed(&self, now: &Item, is_size_known: bool) -> bool {
         if self.is_lost() && !self.has_returned(now) {
             return true;
+        }
+        if now.kind == ItemKind::Unread && now.bytes == 0 {
+            return false;
         }
         // A named directory counts its volatile files only if it has no others.
         if now.naming == Naming::Path && now.is_volatile != self.item.is_volatile {
@@ -190,16 +212,19 @@ impl Tracked {
         has_half && (self.item.names.may_be_in(now.names) || (was_marker && now.bytes > 0))
     }
 
+    pub(super) fn is_volatile(&self) -> bool {
+        self.item.is_volatile || self.refills >= VOLATILE_REFILLS
+    }
+
     pub(super) fn is_severe(&self) -> bool {
         self.item.kind == ItemKind::Database && !self.item.is_minor
     }
 
     /// Whether the item should be in the next backup, if the series has had this many `backups`.
     pub(super) fn is_expected(&self, backups: u64, is_watched: bool) -> bool {
-        let is_volatile = self.item.is_volatile || self.refills >= VOLATILE_REFILLS;
         let is_too_small = self.item.kind == ItemKind::Directory && self.item.amount() < MIN_FILES;
         let was_named = self.item.naming == Naming::Path && self.streak >= MIN_NAMED_STREAK;
-        let is_data = was_named || !(is_volatile || is_too_small || self.item.kind == ItemKind::File);
+        let is_data = was_named || !(self.is_volatile() || is_too_small || self.item.kind == ItemKind::File);
         // A directory may be on a disk that is only attached now and then.
         let is_named_directory = self.item.naming == Naming::Path && self.item.kind == ItemKind::Directory;
         self.is_severe() || is_watched || is_named_directory || (self.streak >= MIN_STREAK.min(backups) && is_data)

@@ -450,6 +450,10 @@ pub struct ReceiptSummary {
     /// The size that was compared with `shrank_from`.
     #[serde(skip)]
     pub shrank_to: Option<u64>,
+    /// The time of the last shrinkage that the user has accepted for the backup (RFC 3339).
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[schemars(with = "Option<String>")]
+    pub accepted_shrinkage: Option<Timestamp>,
     /// Whether its files suggest an increment, although its command does not.
     #[serde(skip)]
     pub looks_incremental: bool,

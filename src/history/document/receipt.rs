@@ -99,6 +99,14 @@ pub struct Receipt {
     /// The sizes without caches, logs, sessions and queues, for the last good backups up to this one.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub stable_bytes: Vec<u64>,
+    /// The time of the backup at which the data shrank, while it is much less than usual (RFC 3339).
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[schemars(with = "Option<String>")]
+    pub shrunk_since: Option<Timestamp>,
+    /// The time of the last shrinkage that the user has accepted (RFC 3339). Earlier sizes no longer count.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[schemars(with = "Option<String>")]
+    pub accepted_shrinkage: Option<Timestamp>,
     /// Digests of the archive file.
     #[serde(default)]
     pub digests: BTreeMap<String, String>,
@@ -477,6 +485,7 @@ impl From<Receipt> for ReceiptSummary {
     fn from(receipt: Receipt) -> Self {
         let facts = receipt.origin();
         let (shrank_to, shrank_from) = receipt.shrinkage().unzip();
+        let accepted_shrinkage = receipt.accepted_shrinkage;
         let looks_incremental = receipt.looks_incremental();
         let has_unchecked_writer = receipt.has_unchecked_writer();
         let data_findings = receipt.data_findings();
@@ -493,6 +502,7 @@ impl From<Receipt> for ReceiptSummary {
             ended: false,
             shrank_from,
             shrank_to,
+            accepted_shrinkage,
             looks_incremental,
             baseline: baseline.map(Box::new),
             job: None,

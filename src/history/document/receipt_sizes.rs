@@ -3,7 +3,8 @@
 use veritar_core::human_bytes;
 
 use super::{Receipt, RunFinding, VerifiedBytes};
-use crate::size::{BackupSize, MAX_COMPARED, SizeChange, usual_size};
+use crate::baseline::{AcceptedLoss, ItemChoices};
+use crate::size::{BackupSize, MAX_COMPARED, SizeChange, is_much_smaller, usual_size};
 
 impl Receipt {
     /// Copies the sizes of the last good backups into this receipt. `series` lists the oldest receipt first.
@@ -21,11 +22,10 @@ impl Receipt {
         }
         sizes.drain(..sizes.len().saturating_sub(MAX_COMPARED));
         self.earlier_content_bytes = sizes;
-        self.stable_bytes = series
-            .iter()
-            .rfind(|earlier| earlier.has_passed())
-            .map(|last| last.stable_bytes.clone())
-            .unwrap_or_default();
+        let last = series.iter().rfind(|earlier| earlier.has_passed());
+        self.shrunk_since = last.and_then(|last| last.shrunk_since);
+        self.accepted_shrinkage = last.and_then(|last| last.accepted_shrinkage);
+        self.stable_bytes = last.map(|last| last.stable_bytes.clone()).unwrap_or_default();
         self.stable_bytes.drain(..self.stable_bytes.len().saturating_sub(MAX_COMPARED));
     }
 
@@ -63,20 +63,46 @@ impl Receipt {
         own.change_since(usual).shrinkage()
     }
 
-    /// Records the size of a good archive's content, and warns if it is much less than usual.
+    /// Records the size of a good archive's content.
     pub fn set_content_bytes(&mut self, bytes: u64) {
         self.content_bytes = Some(bytes);
         if !self.is_incremental() {
             self.stable_bytes.push(bytes.saturating_sub(self.archive_facts().volatile_bytes.unwrap_or_default()));
         }
-        if let Some((size, usual)) = self.shrinkage() {
-            self.add_warning(RunFinding::retention(format!(
-                "the data shrank to {} from the usual {}; check whether something is missing while older archives \
-                 still contain it",
-                human_bytes(size),
-                human_bytes(usual)
-            )));
+    }
+
+    /// Warns if the content is much less than usual, unless the user accepts that. Losses of `accepted_bytes` are
+    /// intended, and may explain it.
+    pub fn check_size(&mut self, choices: &ItemChoices, accepted_bytes: u64) {
+        if !self.has_steady_size() {
+            return;
         }
+        let Some((size, usual)) = self.shrinkage() else {
+            self.shrunk_since = None;
+            return;
+        };
+        let content_bytes = self.content_size().unwrap_or(size);
+        let has_dropped = self.earlier_content_bytes.last().is_some_and(|last| is_much_smaller(content_bytes, *last));
+        let since = self.shrunk_since.filter(|_| !has_dropped).unwrap_or(self.created);
+
+        if choices.accepts_backup(since) || !is_much_smaller(size.saturating_add(accepted_bytes), usual) {
+            self.shrunk_since = None;
+            self.accepted_shrinkage = Some(since);
+            // An empty list would let the next receipt collect the sizes of the earlier ones again.
+            self.earlier_content_bytes = vec![content_bytes];
+            self.stable_bytes = self.stable_bytes.last().map(|own| vec![*own; 2]).unwrap_or_default();
+            return;
+        }
+
+        self.shrunk_since = Some(since);
+        let message = format!(
+            "the data shrank to {} from the usual {}; check whether something is missing while older archives still \
+             contain it; if that is intended, run the backup once with `{}`",
+            human_bytes(size),
+            human_bytes(usual),
+            AcceptedLoss::exact("", since, &self.family).option()
+        );
+        self.add_warning(RunFinding::retention(format!("size since {since}"), message));
     }
 
     /// Returns the verified size of the `previous` archive, for the rule `min-size-ratio`. Returns `None` if that

@@ -9,7 +9,7 @@ use veritar_core::escaped;
 use veritar_io::ObjectLock;
 
 use super::{LockInfo, Receipt, RunFinding, VerifiedBytes};
-use crate::baseline::{Baseline, Completeness, ItemChoices, Loss, Sighting};
+use crate::baseline::{AcceptedLoss, Baseline, Completeness, ItemChoices, Loss, Sighting};
 use crate::census::Census;
 
 /// The maximum size of a receipt. It is enough for the loss of every item of a census.
@@ -50,7 +50,8 @@ impl Receipt {
         serialize(&short)
     }
 
-    /// Compares the `census` of the archive with the `baseline` of the earlier backups, and warns about each loss.
+    /// Compares the `census` of the archive with the `baseline` of the earlier backups, and warns about each loss, and
+    /// about a much smaller size.
     pub fn compare(
         &mut self,
         mut baseline: Baseline,
@@ -58,36 +59,59 @@ impl Receipt {
         is_encrypted: bool,
         choices: &ItemChoices,
     ) {
+        self.check_size(choices, self.accepted_bytes(&baseline, census, choices));
         let displaced = self.add_to_baseline(&mut baseline, census, is_encrypted, choices);
         let is_silenced = |loss: &Loss| {
             choices.silenced.iter().any(|accepted| accepted.is_exact() && baseline.covers(accepted, loss))
         };
         let reported: Vec<&Loss> = baseline.reported().filter(|loss| !is_silenced(loss)).collect();
         for loss in reported.iter().take(MAX_LOSS_WARNINGS) {
-            self.add_warning(RunFinding::retention(loss.warning(&self.family)));
+            self.add_warning(RunFinding::retention(loss.identity(), loss.warning(&self.family)));
         }
-        if reported.len() > MAX_LOSS_WARNINGS {
-            self.add_warning(RunFinding::retention(format!(
-                "{} items are lost in all; `veritar status --format json` lists them",
-                reported.len()
-            )));
+        if let Some(newest) = reported.iter().skip(MAX_LOSS_WARNINGS).map(|loss| loss.began()).max() {
+            self.add_warning(RunFinding::retention(
+                format!("losses up to {newest}"),
+                format!("{} items are lost in all; `veritar status --format json` lists them", reported.len()),
+            ));
         }
         for loss in displaced {
-            self.add_warning(RunFinding::retention(format!(
-                "{} is no longer kept for the last copy of {}, because eight newer or larger losses are protected",
-                escaped(loss.last.archive.as_bytes()),
-                loss.subject()
-            )));
+            self.add_warning(RunFinding::retention(
+                format!("displaced {}", loss.identity()),
+                format!(
+                    "{} is no longer kept for the last copy of {}, because eight newer or larger losses are protected",
+                    escaped(loss.last.archive.as_bytes()),
+                    loss.subject()
+                ),
+            ));
         }
         if let Some(oldest) = baseline.next_to_release() {
-            self.add_warning(RunFinding::retention(format!(
-                "if another table or directory is lost, {} is no longer kept for its lost data; protect it with \
+            self.add_warning(RunFinding::retention(
+                format!("next to release {}", oldest.archive),
+                format!(
+                    "if another table or directory is lost, {} is no longer kept for its lost data; protect it with \
                  `veritar series --hold` if you need it",
-                escaped(oldest.archive.as_bytes())
-            )));
+                    escaped(oldest.archive.as_bytes())
+                ),
+            ));
         }
         baseline.pack();
         self.baseline = Some(baseline);
+    }
+
+    /// Returns the size of the lost items that the user accepts, if this backup has shrunk.
+    fn accepted_bytes(&self, baseline: &Baseline, census: Option<&Census>, choices: &ItemChoices) -> u64 {
+        let exactly_silenced = choices.silenced.iter().filter(|accepted| accepted.is_exact());
+        let accepted: Vec<&AcceptedLoss> = choices.accepted.iter().chain(exactly_silenced).collect();
+        if accepted.is_empty() || self.shrinkage().is_none() {
+            return 0;
+        }
+        let mut unaccepted = baseline.clone();
+        let only_watched = ItemChoices { watched: choices.watched.clone(), ..ItemChoices::default() };
+        self.add_to_baseline(&mut unaccepted, census, false, &only_watched);
+        // A loss from before the last accepted shrinkage is no part of the usual size.
+        let is_recent = |loss: &&Loss| self.accepted_shrinkage.is_none_or(|time| loss.began() > time);
+        let is_accepted = |loss: &&Loss| accepted.iter().any(|accepted| unaccepted.covers(accepted, loss));
+        unaccepted.reported().filter(is_recent).filter(is_accepted).map(|loss| loss.bytes).sum()
     }
 
     /// Adds the `census` of this backup to `baseline`. Returns the losses that this has displaced.

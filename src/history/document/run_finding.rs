@@ -39,7 +39,7 @@ pub enum RunCode {
 pub struct RunFinding {
     /// Its kind.
     pub code: RunCode,
-    /// The subject of the finding, such as a file. Without this field, the message is the subject.
+    /// The subject of the finding, such as a file. Earlier releases may have none, and the message is then the subject.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     subject: Option<String>,
     /// The text for the user.
@@ -56,8 +56,8 @@ impl RunFinding {
     }
 
     /// Creates a warning about the earlier backups.
-    pub fn retention(message: String) -> Self {
-        Self { code: RunCode::Retention, subject: None, message, is_note: false }
+    pub fn retention(subject: impl Into<String>, message: String) -> Self {
+        Self::new(RunCode::Retention, subject, message)
     }
 
     /// Warns that a process with an unknown exit code had the output open.
@@ -69,11 +69,11 @@ impl RunFinding {
     pub fn logged_error(line: &str, count: usize) -> Self {
         let errors = if count == 1 { "1 error".to_owned() } else { format!("{count} errors, of which the last is") };
         let message = format!("{LOGGED_ERRORS}{errors}: {line}{SEE_LOG}");
-        Self::new(RunCode::MayBeIncomplete, Self::kind_of_error(line), message)
+        Self::new(RunCode::MayBeIncomplete, Self::stable_words(line), message)
     }
 
-    /// Returns the words of a logged error that stay the same from night to night.
-    pub fn kind_of_error(line: &str) -> String {
+    /// Returns the words of a message that stay the same from night to night.
+    pub fn stable_words(line: &str) -> String {
         let words = line.split(|character: char| !character.is_alphanumeric() && character != '-');
         let is_stable = |word: &&str| (1..=MAX_WORD_BYTES).contains(&word.len()) && !word.contains(char::is_numeric);
         words.filter(is_stable).collect::<Vec<_>>().join(" ")
@@ -86,7 +86,11 @@ impl RunFinding {
 
     /// Whether `other` has the same code and subject.
     pub fn repeats(&self, other: &Self) -> bool {
-        (self.code, self.subject()) == (other.code, other.subject())
+        let is_same = match (&self.subject, &other.subject) {
+            (Some(own), Some(other)) => own == other,
+            _ => self.message == other.message,
+        };
+        self.code == other.code && is_same
     }
 
     /// Whether it comes from [`Self::unchecked_writer`].
@@ -102,7 +106,7 @@ impl RunFinding {
 
 impl From<String> for RunFinding {
     fn from(message: String) -> Self {
-        Self { code: RunCode::Advice, subject: None, message, is_note: false }
+        Self::new(RunCode::Advice, Self::stable_words(&message), message)
     }
 }
 
@@ -139,7 +143,7 @@ impl Receipt {
         for warning in &self.warnings {
             let logged = warning.strip_prefix(LOGGED_ERRORS).and_then(|rest| rest.strip_suffix(SEE_LOG));
             if let Some((_, line)) = logged.and_then(|logged| logged.split_once(": ")) {
-                let subject = RunFinding::kind_of_error(line);
+                let subject = RunFinding::stable_words(line);
                 findings.push(RunFinding::new(RunCode::MayBeIncomplete, subject, warning.clone()));
             }
         }

@@ -164,8 +164,8 @@ impl ArchivedFiles {
         absences
     }
 
-    /// Whether old files of the backup at `time` are missing, and no old file is left. Names that differ only by their
-    /// dates are the same file.
+    /// Whether old files of the backup at `time` are missing, and either no old file or no unchanged file is left.
+    /// Names that differ only by their dates are the same file.
     pub fn has_only_changes_since(&self, earlier: &PathSample, time: i64) -> bool {
         let is_renamed =
             |file: &SampledPath| earlier.undated_hash(*file).is_some_and(|hash| self.undated.contains(&hash));
@@ -177,14 +177,16 @@ impl ArchivedFiles {
 
         // A file that has not outlived a run may belong to a job that packs other files each time.
         let old_before = earlier.previous_backup.unwrap_or(time - DAY);
-        let has_lost_old_files = oldest_missing < old_before && old_before <= oldest_present;
+        let lacks_old_file = oldest_missing < old_before;
         // After the first backup of a young tree, only the number of files tells such a job from an incremental one.
         let has_lost_young_files =
             earlier.previous_backup.is_none() && oldest_missing <= time && time <= oldest_present;
         match (has_fewer_files, has_unchanged_file) {
-            (true, false) => has_lost_old_files || has_lost_young_files,
+            // The dates of its own files do not matter, because imported files keep their old ones.
+            (true, false) => lacks_old_file || has_lost_young_files,
+            (false, false) => lacks_old_file,
+            (true, true) => lacks_old_file && old_before <= oldest_present,
             (false, true) => false,
-            _ => has_lost_old_files,
         }
     }
 

@@ -261,12 +261,15 @@ impl ListProbe {
 
     /// Splits decoded text into lines, and parses each complete line.
     fn read_text(&mut self, text: &[u8]) {
-        for piece in text.split_inclusive(|byte| *byte == b'\n') {
-            let line = piece.strip_suffix(b"\n").unwrap_or(piece);
+        // `sha256sum -z` ends its lines with a zero byte.
+        let is_line_end = |byte: &u8| matches!(byte, b'\n' | 0);
+        for piece in text.split_inclusive(is_line_end) {
+            let is_complete = piece.last().is_some_and(is_line_end);
+            let line = piece.split_last().filter(|_| is_complete).map_or(piece, |(_, line)| line);
             if self.line.len() <= self.max_line_bytes {
                 self.line.extend_from_slice(line);
             }
-            if piece.ends_with(b"\n") {
+            if is_complete {
                 self.end_line();
             }
         }

@@ -40,6 +40,7 @@ struct Line {
     name: Option<PathBuf>,
     /// Whether this is a second spelling of the previous line. A name with backslashes is stored twice: first with
     /// slashes, as a path from Windows, and then unchanged, because on Unix a backslash can be part of a file name.
+    /// So is a name whose first letter may be the mode of `shasum`.
     is_second_spelling: bool,
     is_algorithm_assumed: bool,
 }
@@ -60,7 +61,7 @@ impl ChecksumList {
     /// Parses a checksum file.
     pub fn parse(file: &[u8]) -> Self {
         let text = decode_text(file);
-        let line_end = if text.contains(&b'\n') { b'\n' } else { b'\r' };
+        let line_end = ChecksumLines::line_end(&text);
         let mut list = Self::default();
         let mut lines = ChecksumLines::default();
         let mut unread = text.split(|byte| *byte == line_end).peekable();
@@ -98,6 +99,9 @@ impl ChecksumList {
         self.add_line(line(&unix, false));
         if written != unix {
             self.add_line(line(&written, true));
+        }
+        if let Some(name) = file.name_without_mode() {
+            self.add_line(line(&unix_name(name), true));
         }
     }
 

@@ -65,6 +65,8 @@ enum Rejection {
     Unfinished,
     /// The verification found damaged or missing data.
     LostData,
+    /// Only the name of the file is left to say so.
+    Unknown,
 }
 
 impl Rejection {
@@ -72,8 +74,16 @@ impl Rejection {
         let (severity, message) = match self {
             Self::Unfinished => (Severity::Error, format!("{report} says that this backup did not finish")),
             Self::LostData => (Severity::Warning, format!("{report} says that this backup failed")),
+            Self::Unknown => (Severity::Error, "the name of the file says that this backup failed".to_owned()),
         };
         file_finding(&code::SOURCE_REJECTED, message).with_severity(severity)
+    }
+}
+
+impl Record {
+    /// Stands for the `report` on a rejected archive, if that report is missing.
+    pub(crate) fn of_missing_report(report: &str) -> Self {
+        Self { rejection: Some(Rejection::Unknown), ..Self::new(report, RecordContent::None("it is missing")) }
     }
 }
 

@@ -149,7 +149,10 @@ pub(crate) fn is_detached_signature(path: &ArchivePath) -> bool {
 
 /// Reads all records of `archive`. If it is a symbolic link, the records of its target are included.
 pub(crate) fn sidecar_records(archive: &ArchivePath, certificates: &[Vec<u8>], lists: &FolderChecksums) -> Vec<Record> {
-    read_files(archive, certificates, Some(lists), |_| true)
+    let mut records = read_files(archive, certificates, Some(lists), |_| true);
+    let missing_report = failure_report(archive).filter(|report| !report.exists());
+    records.extend(missing_report.as_ref().and_then(ArchivePath::file_name).map(Record::of_missing_report));
+    records
 }
 
 /// Returns the path of the report that a rejected archive has in place of a receipt.

@@ -107,7 +107,9 @@ impl ExpectedMembers {
     fn add_checksums(&mut self, list: &[u8], directory: &[u8], list_condition: Condition) -> usize {
         let mut lines = ChecksumLines::default();
         let mut count = 0;
-        for line in decode_text(list).split(|byte| *byte == b'\n') {
+        let text = decode_text(list);
+        let line_end = ChecksumLines::line_end(&text);
+        for line in text.split(|byte| *byte == line_end) {
             if let ChecksumLine::File(ListedFile { name, digest: Some(digest), .. }) = lines.line(line)
                 && !name.is_empty()
             {

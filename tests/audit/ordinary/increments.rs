@@ -84,6 +84,23 @@ fn a_differential_backup_needs_only_the_full_one() {
 }
 
 #[test]
+fn a_damaged_differential_costs_the_later_ones_only_without_its_name() {
+    for (word, exit) in [("diff", 0), ("inc", 1)] {
+        let shell = site();
+        shell.ok(&format!("{JOB} sleep 0.02; pack 0 www-$(on 0)-full.tgz -g full site; sleep 0.02"));
+        for day in 1..4 {
+            let snapshot = if word == "diff" { "cp full copy" } else { "cp -n full copy || true" };
+            shell.ok(&format!("{JOB} work {day}; {snapshot}; pack {day} www-$(on {day})-{word}.tgz -g copy site"));
+        }
+        shell.ok(&format!("{JOB} f=b/www-$(on 1)-{word}.tgz; truncate -s 300 $f; touch -d \"$(at 1 '')\" $f"));
+        assert_eq!(exit_code(&shell, 3, ""), exit, "{word}");
+        if exit == 0 {
+            assert_restores(&shell, 3, "");
+        }
+    }
+}
+
+#[test]
 fn a_night_without_changes_passes_but_an_unmounted_disk_does_not() {
     let shell = site();
     shell.ok(&format!(

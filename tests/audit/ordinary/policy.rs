@@ -156,18 +156,26 @@ fn the_alert_of_the_manual_fires() {
         return;
     }
     let manual = std::fs::read_to_string(support::root().join("docs/automation.md")).unwrap();
-    let alert = manual.lines().find(|line| line.starts_with("veritar_archive_verdict")).unwrap();
+    let alert = manual.lines().find(|line| line.starts_with("veritar_run_verdict")).unwrap();
     let rules =
         json!({"groups": [{"name": "backups", "rules": [{"alert": "Backup", "expr": format!("count({alert})")}]}]});
-    for (shell, options, fires) in [
-        (three_nights_and(""), "", false),
-        (three_nights_and("rm b/*"), "", true),
-        (three_nights_and("rm -r b"), "", true),
-        (three_nights_and(""), "--max-age 1h", true),
-        (lost_database(), "", true),
+    let chain = |then: &str| {
+        let night = "date +%N > app/a; sleep 0.02; veritar backup command --name app --to b --unencrypted -- tar -g state -c app";
+        Shell::new(&format!("mkdir app b; seq 99 > app/b; {night}; full=$(echo b/*); {night}; {then}"))
+    };
+    let with_age = format!("{AUDIT} --max-age 1h");
+    for (shell, command, fires) in [
+        (three_nights_and(""), AUDIT, false),
+        (three_nights_and("rm b/*"), AUDIT, true),
+        (three_nights_and("rm -r b"), AUDIT, true),
+        (three_nights_and(""), &with_age, true),
+        (lost_database(), AUDIT, true),
+        (chain("true"), "veritar status b", false),
+        (chain("true"), "veritar status b --expect 2", true),
+        (chain("rm $full"), "veritar status b", true),
+        (Shell::new("echo text > a.tar"), "veritar verify a.tar", true),
     ] {
-        let metrics =
-            shell.ok(&format!("{AUDIT} {options} --report prometheus=m.prom >&2 || true; grep -v '^#' m.prom"));
+        let metrics = shell.ok(&format!("{command} --report prometheus=m.prom >&2 || true; grep -v '^#' m.prom"));
         let samples = metrics.lines().filter_map(|line| line.rsplit_once(' '));
         let series: Vec<Value> = samples.map(|(series, value)| json!({"series": series, "values": value})).collect();
         let expected = json!([{"eval_time": "1m", "alertname": "Backup", "exp_alerts": vec![json!({}); fires.into()]}]);

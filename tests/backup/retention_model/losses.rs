@@ -134,3 +134,47 @@ fn the_newest_and_the_largest_losses_keep_their_last_copies() {
 fn a_second_loss_does_not_count_with_the_size_of_its_parent_directory() {
     play(1_886_329_528_911_219).unwrap();
 }
+
+/// A directory is renamed up to three times, and then deleted. No backup but the last one with it is needed.
+fn play_with_renames(seed: u64) -> Result<(), String> {
+    let mut random = Random::new(seed);
+    let (policy, mut directory) = (random.counting_policy(), Directory::default());
+    let lasting = files("app", 100, &mut random);
+    let names: Vec<String> = files("", 3 + random.below(20), &mut random).into_keys().collect();
+
+    let mut places = vec![Some("uploads"); ESTABLISHED_NIGHTS + random.below(3)];
+    for new_name in ["uploads.old", "attic/media", "removed"].into_iter().take(1 + random.below(3)) {
+        places.extend(vec![Some(new_name); 1 + random.below(2)]);
+    }
+    places.extend([None; 12]);
+    for (night, place) in (1..).zip(places) {
+        let mut all_files = lasting.clone();
+        all_files.extend(place.iter().flat_map(|place| names.iter().map(move |name| (format!("{place}{name}"), 1))));
+        let run = Run {
+            time: night * 24 * HOUR,
+            scope: Some(Scope::default()),
+            named_paths: Vec::new(),
+            files: all_files,
+            level: None,
+            choices: ItemChoices::default(),
+            policy,
+        };
+        directory.back_up(run, &|_| PathPresence::Gone);
+
+        if !directory.archives.values().any(|files| files.len() == lasting.len() + names.len()) {
+            return Err(format!("night {night}: the last copy was deleted"));
+        }
+        let kept = directory.beyond_policy(&policy);
+        if kept.len() > usize::from(place.is_none()) {
+            return Err(format!("night {night}: too much is kept: {kept:?}"));
+        }
+    }
+    Ok(())
+}
+
+#[test]
+fn a_directory_that_is_renamed_and_then_deleted_keeps_its_last_copy() {
+    for seed in (first_seed()..).take(by_tier(12, 500)) {
+        assert_eq!(play_with_renames(seed), Ok(()), "seed {seed}");
+    }
+}

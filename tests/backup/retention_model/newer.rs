@@ -178,6 +178,31 @@ fn each_archive_keeps_its_chain_and_old_chains_go() {
     }
 }
 
+/// Each day, files are moved in that keep their old dates, and a script file makes the backup.
+fn play_with_imports(seed: u64, spelling: Spelling) -> Result<(), String> {
+    let mut random = Random::new(seed);
+    let mut site = Site::new(spelling, random.counting_policy(), old_files(20 + random.below(30), &mut random));
+    for night in 0..12 {
+        for (path, old_date) in old_files(1 + random.below(60), &mut random) {
+            // Names that differ only in numbers could count as the same file.
+            let path = format!("{path}-{}", char::from(b'a' + night));
+            site.status_changes.insert(path.clone(), site.now - 1);
+            site.source.insert(path, old_date);
+        }
+        let levels = [Level::Full, Level::Incremental, Level::Incremental, Level::Differential];
+        site.back_up(if night == 0 { Level::Full } else { levels[random.below(levels.len())] })?;
+    }
+    Ok(())
+}
+
+#[test]
+fn increments_of_files_with_old_dates_keep_their_chain() {
+    for seed in (first_seed()..).take(by_tier(12, 500)) {
+        assert_eq!(play_with_imports(seed, Spelling::ScriptFile), Ok(()), "seed {seed}");
+    }
+    assert!((0..20).any(|seed| play_with_imports(seed, Spelling::Hidden).is_err()));
+}
+
 #[test]
 fn the_oracle_notices_increments_that_veritar_cannot_see() {
     assert!((0..20).any(|seed| play(seed, Spelling::Hidden).is_err()));

@@ -10,7 +10,11 @@ use crate::ordinary::trends::{self, Decline, PERCENT, Trend};
 
 impl Checks<'_> {
     pub(super) fn follow_sizes(&self) -> Trend {
-        let is_accepted = |position| self.is_accepted(ALL_LOSSES, position) || self.begins_new_size(position);
+        let is_accepted = |position| {
+            self.is_accepted(ALL_LOSSES, position)
+                || self.was_accepted_by_backup(position)
+                || self.begins_new_size(position)
+        };
         let mut sizes = trends::sizes(self.backups, &is_accepted);
         // Rules recognise the content of a part, so only an encrypted file can be an unrecognised backup of it.
         let is_sample = |backup: &Backup| {
@@ -29,6 +33,14 @@ impl Checks<'_> {
         // If the accepted backup is gone, only a later backup shows that this one is no new collapse.
         let has_successor = position + 1 < self.backups.len();
         self.accepted.covers_change(event, previous.filter(|_| has_successor), self.backups[position].start())
+    }
+
+    /// Whether the receipt at `position` shows that the user has accepted a shrinkage since the previous full backup.
+    fn was_accepted_by_backup(&self, position: usize) -> bool {
+        let previous = self.backups[..position].iter().rfind(|backup| backup.is_comparable && !backup.is_incremental);
+        let receipt = self.record(&self.backups[position]).and_then(|record| record.receipt.as_ref());
+        let Some(accepted) = receipt.and_then(|receipt| receipt.accepted_shrinkage) else { return false };
+        previous.and_then(|backup| self.record(backup)?.receipt.as_ref()?.accepted_shrinkage) != Some(accepted)
     }
 
     /// Returns the decline of a full backup, if it is much smaller than usual.

@@ -241,6 +241,9 @@ fn preview_text(out: &mut dyn Write, preview: &Preview, options: &BackupOptions)
     if !preview.expired.archives.is_empty() {
         writeln!(out, "the deletions assume that the new archive passes and is as large as the latest one")?;
     }
+    if preview.depends_on_level {
+        writeln!(out, "some deletions happen only if the new archive is a full backup")?;
+    }
 
     let queries = if preview.commands.is_empty() { "" } else { "; these queries were run:" };
     writeln!(out, "nothing was changed{queries}")?;
@@ -267,6 +270,7 @@ fn preview_json(out: &mut dyn Write, preview: &Preview) -> std::io::Result<()> {
         "queries": queries.collect::<Vec<_>>(),
         "steps": steps.collect::<Vec<_>>(),
         "expired": paths(&preview.expired),
+        "depends_on_level": preview.depends_on_level,
         "expired_failed": paths(&preview.expired_failed),
     });
     write_json_pretty(out, &document)?;

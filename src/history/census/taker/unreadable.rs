@@ -25,6 +25,7 @@ pub(super) struct UnreadableMember {
     modified: i64,
     file_name: String,
     directory: Vec<u8>,
+    bytes: u64,
     reason: Unreadable,
 }
 
@@ -44,13 +45,13 @@ impl UnreadableMember {
 
 impl CensusTaker {
     /// Says that veritar has tried to read a file, but does not know its format or its key.
-    pub fn add_unreadable(&mut self, path: &[u8], modified: i64, reason: Unreadable) {
+    pub fn add_unreadable(&mut self, path: &[u8], modified: i64, bytes: u64, reason: Unreadable) {
         if self.unreadable.len() >= MAX_COPIES || path.len() > 2 * MAX_NAME_BYTES {
             return self.add_unread(path);
         }
         let path = normalized(path);
         if let Some(shadowed) = self.named.as_mut().and_then(|named| named.shadowed_for(&path)) {
-            shadowed.add_unreadable(&path, modified, reason);
+            shadowed.add_unreadable(&path, modified, bytes, reason);
         }
         let (directory, file_name) = split_path(&path);
         let file_name = String::from_utf8_lossy(file_name).into_owned();
@@ -60,13 +61,13 @@ impl CensusTaker {
 
         self.place.move_to(directory);
         let name = joined(self.place.name(), &stable_file_name(&file_name));
-        let member = UnreadableMember { modified, file_name, directory: directory.to_vec(), reason };
+        let member = UnreadableMember { modified, file_name, directory: directory.to_vec(), bytes, reason };
         if self.unreadable.get(&name).is_none_or(|newest| *newest < member) {
             self.unreadable.insert(name, member);
         }
     }
 
-    /// Adds an item for each unreadable member that is the newest of its name.
+    /// Adds an item for each unreadable member that is the newest of its name. It has the stored size.
     pub(super) fn add_unreadable_items(&mut self) {
         for (name, member) in std::mem::take(&mut self.unreadable) {
             let readable = self.copies.get(&name);
@@ -75,10 +76,16 @@ impl CensusTaker {
             }
             // If the list of copies is full, it may lack a readable one.
             let is_certain = readable.is_some() || self.copies.len() < MAX_COPIES;
-            let item =
-                Item { kind: ItemKind::Unread, unreadable: is_certain.then_some(member.reason), ..Item::default() };
-            let census = Census { items: BTreeMap::from([(String::new(), item)]), ..Census::default() };
             self.place.move_to(&member.directory);
+            // Archives among uploads, caches or packages come and go, like those that can be read.
+            let is_watched = self.place.innermost().role.is_none() || self.place.name().ends_with("tmp");
+            let item = Item {
+                kind: ItemKind::Unread,
+                bytes: if is_watched { member.bytes } else { 0 },
+                unreadable: is_certain.then_some(member.reason),
+                ..Item::default()
+            };
+            let census = Census { items: BTreeMap::from([(String::new(), item)]), ..Census::default() };
             self.add_below(&member.file_name, i64::MAX, &census);
         }
     }

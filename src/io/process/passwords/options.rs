@@ -8,7 +8,7 @@ use std::ops::Range;
 use veritar_core::base_name_str;
 
 use super::values::is_secret_name;
-use Form::{Attached, Login, Operand, Prompt, Value};
+use Form::{Attached, Flags, Login, Operand, Prompt, Value};
 
 /// A way in which a program takes a password.
 #[derive(Clone, Copy, PartialEq, Eq)]
@@ -23,22 +23,28 @@ enum Form {
     Operand,
     /// This option makes the program ask, so the next word is no password.
     Prompt(&'static str),
+    /// These short options have no value, so another one can follow in the same word, as in `curl -su`.
+    Flags(&'static str),
 }
 
 const PROGRAMS: &[(&str, &[Form])] = &[
     (
         "mysql mysqldump mysqlpump mysqladmin mysqlbinlog mysqlcheck mysqlsh mariadb mariadb-dump mariadb-admin",
-        &[Attached("-p"), Prompt("-p"), Prompt("--password")],
+        &[Attached("-p"), Prompt("-p"), Prompt("--password"), Flags("ABCEFKRcdflnqtvx")],
     ),
     ("pg_dump pg_dumpall pg_basebackup psql", &[Prompt("--password")]),
     ("mongo mongosh mongodump mongoexport mydumper xtrabackup mariabackup mariadb-backup", &[Value("-p")]),
     ("redis-cli valkey-cli", &[Value("-a")]),
-    ("sqlcmd bcp zip", &[Value("-P")]),
+    ("sqlcmd bcp", &[Value("-P")]),
+    ("zip", &[Value("-P"), Flags("0123456789DXejkmqruvy")]),
     ("7z 7za 7zz rar", &[Attached("-p"), Attached("-hp")]),
     ("ldapsearch", &[Value("-w")]),
     ("influx", &[Value("-t")]),
     ("openssl", &[Value("-k"), Value("-K")]),
-    ("curl etcdctl", &[Login("-u", ':'), Login("--user", ':'), Login("--proxy-user", ':')]),
+    (
+        "curl etcdctl",
+        &[Login("-u", ':'), Login("--user", ':'), Login("--proxy-user", ':'), Flags("#046GIJLNORSZfgijklnqsv")],
+    ),
     ("lftp", &[Login("-u", ',')]),
     ("smbclient", &[Login("-U", '%'), Login("--user", '%')]),
     ("exp expdp rman sqlplus", &[Operand]),
@@ -53,6 +59,10 @@ impl Program {
 
     /// Returns the program that receives the words after `word`.
     pub(super) fn after(self, word: &str, before: &[String]) -> Self {
+        // This ends the options of a program such as kubectl, whose namespace may have been taken for the program.
+        if word == "--" {
+            return Self::UNKNOWN;
+        }
         // A host or a user can have the name of a program.
         if self != Self::UNKNOWN && before.last().is_some_and(|last| last.starts_with('-')) {
             return self;
@@ -65,8 +75,12 @@ impl Program {
     /// Returns the place of the password in `word`, which follows the words `before`.
     pub(super) fn password_in(self, word: &str, before: &[String]) -> Option<Range<usize>> {
         let previous = before.last().map_or("", String::as_str);
-        if let Some(place) = self.0.iter().find_map(|form| form.password_in(word, previous)) {
+        if let Some(place) = self.0.iter().find_map(|form| form.password_in(word, &self.without_flags(previous))) {
             return Some(place);
+        }
+        let last_option = self.without_flags(word);
+        if let Some(place) = self.0.iter().find_map(|form| form.password_in(&last_option, "")) {
+            return Some(word.len() - place.len()..word.len());
         }
         if self.0.iter().any(|form| matches!(form, Prompt(option) if *option == previous)) {
             return None;
@@ -78,10 +92,19 @@ impl Program {
         if self == Self::UNKNOWN { in_short_option(word, before) } else { None }
     }
 
+    /// Removes the joined flags from the start of a word. For curl, `-fsu` becomes `-u`.
+    fn without_flags(self, word: &str) -> String {
+        let flags = self.0.iter().find_map(|form| if let Flags(letters) = form { Some(*letters) } else { None });
+        match word.strip_prefix('-').zip(flags) {
+            Some((options, flags)) => format!("-{}", options.trim_start_matches(|letter| flags.contains(letter))),
+            None => word.to_owned(),
+        }
+    }
+
     /// Whether the last of the `words` has its password already, as `-psecret` does, which looks like a long option.
     fn has_password(self, words: &[String]) -> bool {
         let Some((last, before)) = words.split_last() else { return false };
-        let is_attached = self.0.iter().any(|form| form.password_in(last, "").is_some());
+        let is_attached = self.0.iter().any(|form| form.password_in(&self.without_flags(last), "").is_some());
         is_attached || (self == Self::UNKNOWN && in_short_option(last, before).is_some())
     }
 }
@@ -93,7 +116,7 @@ impl Form {
             Value(option) => value_of(option, word, previous)?,
             Login(option, separator) => value_of(option, word, previous)?.split_once(separator)?.1,
             Operand => return in_operand(word),
-            Prompt(_) => return None,
+            Prompt(_) | Flags(_) => return None,
         };
         Some(word.len() - password.len()..word.len())
     }

@@ -5,7 +5,7 @@ use std::io;
 use std::path::Path;
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::{LazyLock, OnceLock};
-use std::time::Duration;
+use std::time::{Duration, Instant};
 
 use async_trait::async_trait;
 use base64::Engine as _;
@@ -19,18 +19,24 @@ use object_store::client::{
 };
 use object_store::signer::Method;
 use object_store::{BackoffConfig, ClientConfigKey, ClientOptions, HeaderMap, HeaderValue, RetryConfig};
+use tokio::time::timeout;
 use tracing::debug;
 
 use super::error::{IncompleteList, NoConditionalWrites, element, explained};
 use super::key;
+use super::outage::{MAX_SILENCE, Outages};
 use super::profile::Profile;
+use super::sending;
 use super::settings::variable;
 use super::url::Scheme;
 use crate::http::{self, Trust, USER_AGENT};
 
-/// A request is retried if the server sends nothing for this long.
+/// A request is retried after this long without progress.
 const READ_TIMEOUT: Duration = Duration::from_mins(1);
 const CONNECT_TIMEOUT: Duration = Duration::from_secs(10);
+
+/// A request to a server that has been given up gets one attempt of this length.
+const LAST_ATTEMPT: Duration = Duration::from_secs(10);
 
 /// The maximum number of retries of a request.
 const RETRIES: usize = 8;
@@ -49,7 +55,7 @@ const NOT_IMPLEMENTED: u16 = 501;
 const UNAVAILABLE: u16 = 503;
 
 pub(super) fn retries() -> RetryConfig {
-    RetryConfig { backoff: BACKOFF, max_retries: RETRIES, retry_timeout: Duration::from_mins(3) }
+    RetryConfig { backoff: BACKOFF, max_retries: RETRIES, retry_timeout: MAX_SILENCE }
 }
 
 pub(super) fn client_options() -> io::Result<ClientOptions> {
@@ -82,13 +88,16 @@ fn named_trust() -> io::Result<Option<&'static Trust>> {
 
 /// Builds a client like that of `object_store`, which cannot be given a verifier.
 fn client_with(trust: Trust, options: &ClientOptions) -> Result<HttpClient, Box<dyn std::error::Error + Send + Sync>> {
+    Ok(HttpClient::new(builder_with(trust, options)?.read_timeout(READ_TIMEOUT).build()?))
+}
+
+fn builder_with(trust: Trust, options: &ClientOptions) -> Result<reqwest::ClientBuilder, rustls::Error> {
     let allows_http = options.get_config_value(&ClientConfigKey::AllowHttp).is_some_and(|value| value == "true");
     let builder = http::builder(trust)?
         .https_only(!allows_http)
         .connect_timeout(CONNECT_TIMEOUT)
-        .read_timeout(READ_TIMEOUT)
         .default_headers(options.get_default_headers().cloned().unwrap_or_default());
-    Ok(HttpClient::new(builder.no_gzip().no_brotli().no_zstd().no_deflate().build()?))
+    Ok(builder.no_gzip().no_brotli().no_zstd().no_deflate())
 }
 
 /// Creates a client for requests that `object_store` does not offer.
@@ -125,6 +134,9 @@ impl ResponseHeaders {
 #[derive(Debug)]
 struct Client {
     http: HttpClient,
+    /// The first upload builds a client for [`sending`] from the options.
+    uploads: OnceLock<Option<reqwest::Client>>,
+    options: ClientOptions,
     /// The kind of store, or `None` for a web server.
     store: Option<Scheme>,
 }
@@ -137,7 +149,46 @@ impl Client {
             _ => ReqwestConnector::default().connect(options).or_else(|_| client_with(Trust::default(), options)),
         };
         let http = http.map_err(|source| object_store::Error::Generic { store: "HTTP", source })?;
-        Ok(HttpClient::new(Self { http, store }))
+        Ok(HttpClient::new(Self { http, uploads: OnceLock::new(), options: options.clone(), store }))
+    }
+
+    fn upload_client(&self) -> Option<&reqwest::Client> {
+        let build = || {
+            let trust = named_trust().ok()?.cloned().unwrap_or_else(|| Trust::of_system().unwrap_or_default());
+            builder_with(trust, &self.options).ok()?.build().ok()
+        };
+        self.uploads.get_or_init(build).as_ref()
+    }
+
+    async fn execute(&self, request: HttpRequest) -> Result<HttpResponse, HttpError> {
+        static OUTAGES: Outages = Outages::new();
+
+        let server = request.uri().authority().map(ToString::to_string).unwrap_or_default();
+        let start = Instant::now();
+        let response = if OUTAGES.is_given_up(&server, start) {
+            let response =
+                timeout(LAST_ATTEMPT, self.send(request)).await.unwrap_or_else(|_| Err(sending::timed_out()));
+            // `object_store` does not repeat a request after an error of this kind.
+            response.map_err(|error| HttpError::new(HttpErrorKind::Unknown, error))
+        } else {
+            self.send(request).await
+        };
+
+        match response {
+            Ok(_) => OUTAGES.add_answer(&server),
+            // An upload may have made progress until its timeout began.
+            Err(_) => OUTAGES.add_silence(&server, start + start.elapsed().saturating_sub(READ_TIMEOUT)),
+        }
+        response
+    }
+
+    async fn send(&self, request: HttpRequest) -> Result<HttpResponse, HttpError> {
+        if let Some(idle_timeout) = sending::idle_timeout(&request, READ_TIMEOUT)
+            && let Some(client) = self.upload_client()
+        {
+            return sending::send(client, request, idle_timeout).await;
+        }
+        self.http.execute(request).await
     }
 
     async fn execute_logged(&self, request: HttpRequest) -> Result<HttpResponse, HttpError> {
@@ -145,7 +196,7 @@ impl Client {
 
         let number = NEXT_NUMBER.fetch_add(1, Ordering::Relaxed);
         debug!("request {number}: {} {}", request.method(), self.public_address(&request));
-        let response = self.http.execute(request).await;
+        let response = self.execute(request).await;
         match &response {
             Ok(response) => debug!("request {number}: status {}", response.status()),
             Err(error) => debug!("request {number}: failed with an error of the kind {:?}", error.kind()),

@@ -28,10 +28,12 @@ mod key;
 #[cfg(feature = "object-store")]
 mod lock;
 #[cfg(feature = "object-store")]
+mod outage;
 mod profile;
 #[cfg(feature = "object-store")]
 mod s3;
 #[cfg(feature = "object-store")]
+mod sending;
 mod settings;
 #[cfg(feature = "object-store")]
 mod store;

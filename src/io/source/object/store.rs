@@ -70,6 +70,10 @@ impl ObjectUrl {
             let response = match store.get_opts(&path, head).await {
                 // Some web servers have no route for HEAD.
                 Err(Error::NotFound { .. }) if self.is_web() => store.get_opts(&path, GetOptions::default()).await,
+                // Others answer it with a length of 0.
+                Ok(response) if self.is_web() && response.meta.size == 0 => {
+                    store.get_opts(&path, GetOptions::default()).await
+                }
                 // A response to HEAD does not say why it failed, and a signed URL may allow only GET.
                 Err(error) if may_succeed_differently(&error) => store.get_opts(&path, GetOptions::default()).await,
                 response => response,
@@ -266,6 +270,11 @@ impl Object {
         self.meta.size
     }
 
+    /// Whether `object_store` resumes a download that breaks off, for which it needs an ETag.
+    pub(super) fn is_resumed_by_client(&self) -> bool {
+        self.meta.e_tag.is_some()
+    }
+
     /// Opens the object for sequential reading.
     #[doc(hidden)]
     #[must_use]
@@ -277,10 +286,12 @@ impl Object {
 
     /// Requests a range of the object. Fails if the object has changed since its metadata was fetched.
     pub(super) async fn get(&self, range: Range<u64>) -> io::Result<BoxStream<'static, Result<Bytes, Error>>> {
+        // HTTP allows a server to answer a range that covers the whole file with status 200.
+        let is_part = self.has_ranges && range != (0..self.meta.size);
         let options = GetOptions {
             // Weak tags never match (RFC 9110, section 13.1.1).
             if_match: self.meta.e_tag.clone().filter(|tag| !tag.starts_with("W/")),
-            range: self.has_ranges.then_some(GetRange::Bounded(range)),
+            range: is_part.then_some(GetRange::Bounded(range)),
             ..GetOptions::default()
         };
         let response = match self.store.get_opts(&self.path, options).await {

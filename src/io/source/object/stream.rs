@@ -40,6 +40,9 @@ const MIN_JUMP_BYTES: u64 = 1 << 20;
 /// A response that ends early is resumed, unless this many in a row have made no progress.
 const MAX_IDLE_REQUESTS: usize = 10;
 
+/// A response that breaks off without progress is requested again this often. Each may take a minute to time out.
+const MAX_IDLE_RETRIES: usize = 2;
+
 /// A response with fewer bytes is no progress, so that a server cannot draw a download out for ever.
 const MIN_PROGRESS_BYTES: u64 = 4 << 10;
 
@@ -239,6 +242,9 @@ async fn receive(
                 Ok(None) => break,
                 // The client has used up its retries. A new request gets new ones.
                 Err(_) if range.start >= progress_mark && object.has_ranges => break,
+                Err(_) if idle_requests < MAX_IDLE_RETRIES && object.has_ranges && !object.is_resumed_by_client() => {
+                    break;
+                }
                 Err(error) => return Err(broken_off(&error, range.start)),
             };
             range.start += bytes.len() as u64;

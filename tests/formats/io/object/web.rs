@@ -53,6 +53,33 @@ fn a_server_may_refuse_head_requests() {
 }
 
 #[test]
+fn the_file_is_read_despite_unusual_answers() {
+    let with_ranges = "def end_headers(self):
+        self.send_header('Accept-Ranges', 'bytes')
+        super().end_headers()";
+    let without_length = "def do_HEAD(self):
+        self.send_response(200 if self.path == '/a.tar' else 404)
+        self.send_header('Content-Length', 0)
+        self.end_headers()";
+    let broken_once = "answers = 0
+    def send_head(self):
+        data = open('a.tar', 'rb').read()
+        if self.path != '/a.tar': return self.send_error(404)
+        first, last = map(int, self.headers.get('Range', f'bytes=0-{len(data) - 1}')[6:].split('-'))
+        # Like Tornado, it answers a range that covers the whole file with status 200.
+        self.send_response(206 if last + 1 - first < len(data) else 200)
+        self.send_header('Content-Range', f'bytes {first}-{last}/{len(data)}')
+        self.send_header('Content-Length', last + 1 - first)
+        self.end_headers()
+        Handler.answers += self.command == 'GET'
+        if self.command == 'GET' and Handler.answers > 1: self.wfile.write(data[first:last + 1])";
+    for methods in [without_length, &format!("{broken_once}\n    {with_ranges}")] {
+        let Some(shell) = with_server(methods) else { return };
+        assert_eq!(shell.ok(&format!("{LIST} --format sha256sum")), shell.ok("sha256sum ledger"), "{methods}");
+    }
+}
+
+#[test]
 fn a_broken_download_is_logged_and_is_no_damage() {
     let Some(shell) = with_server("def copyfile(self, source, out): out.write(source.read(700))") else { return };
     shell.fails(LIST, 4, &["debug: a download has broken off at byte 700", "broke off at byte 700"]);
