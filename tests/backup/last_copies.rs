@@ -234,7 +234,7 @@ fn an_accepted_shrinkage_ends_in_all_commands() {
     let site =
         Site::new("files videos 9 long; seq 99999 > site/videos/a; night; night; night; night; rm -r site/videos");
     site.run("night; night --accept-loss site/videos");
-    let later = site.run("night; veritar status to; veritar audit to");
+    let later = site.run("night; veritar status b; veritar audit b");
     assert!(!later.contains("shrank") && !later.contains("shrunk"), "{later}");
     assert!(site.run("rm site/app/large; night -q").contains("shrank"));
 }

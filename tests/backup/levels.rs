@@ -487,3 +487,13 @@ fn a_rejected_archive_fails_without_its_report() {
     site.fails("tar -cf a.tar.failed app; veritar verify --allow-unknown a.tar.failed 1>&2", 1, &["source/rejected"]);
     site.ok("veritar verify --allow-unknown --severity source/rejected=info a.tar.failed");
 }
+
+#[test]
+fn a_maildir_whose_mail_was_all_read_is_no_increment() {
+    let site = Shell::new(
+        "mkdir -p b app/cur app/new; for n in a b c d; do echo $n > app/new/$n; done; touch -d 2020-03-01 app/*/*",
+    );
+    let read = "for mail in app/new/*; do mv $mail app/cur/${mail##*/}:2,S; done";
+    let kept = run(&site, &format!("back_up -- tar -c app >&2; {read}; back_up -- tar -c app >&2; archives"));
+    assert_eq!(kept.lines().count(), 1, "{kept}");
+}

@@ -162,6 +162,6 @@ fn lists_with_zero_bytes_or_a_mode_are_compared() {
         let shell =
             Shell::new(&format!("seq 999 > f; tar -cf a.tar f; cp a.tar b.tar; {list} a.tar b.tar > SHA256SUMS"));
         shell.ok("veritar verify --allow-unknown b.tar");
-        shell.fails("sed -i s/^998$/000/ b.tar; veritar verify --allow-unknown b.tar", 1, &["SHA256SUMS"]);
+        shell.fails("sed -i s/^998$/000/ b.tar; veritar verify --allow-unknown b.tar >&2", 1, &["SHA256SUMS"]);
     }
 }

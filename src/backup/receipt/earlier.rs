@@ -5,7 +5,7 @@
 
 use std::collections::BTreeSet;
 
-use veritar_core::code::Severity;
+use veritar_core::code::{self, Severity};
 use veritar_core::escaped_message;
 use veritar_history::LossEvidence;
 use veritar_history::document::{Finding, Receipt, RunFinding};
@@ -50,7 +50,9 @@ impl EarlierWarnings {
         let mut seen_codes = BTreeSet::new();
         for finding in findings(receipt).filter(|finding| finding.severity == Severity::Warning) {
             let is_new = !self.warnings.contains(&*finding.code) || losses.is_new(finding, &self.losses);
-            if is_new && seen_codes.insert(&finding.code) {
+            let is_accepted =
+                finding.code == code::RULE_SHRUNK.id && receipt.accepted_shrinkage == Some(receipt.created);
+            if is_new && !is_accepted && seen_codes.insert(&finding.code) {
                 new.push(describe(finding));
             }
         }

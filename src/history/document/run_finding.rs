@@ -105,8 +105,10 @@ impl RunFinding {
 }
 
 impl From<String> for RunFinding {
+    /// Creates advice. A count or a duration in it, as in "took 45 seconds", is no part of its subject.
     fn from(message: String) -> Self {
-        Self::new(RunCode::Advice, Self::stable_words(&message), message)
+        let words: Vec<&str> = message.split(' ').filter(|word| word.parse::<u64>().is_err()).collect();
+        Self::new(RunCode::Advice, words.join(" "), message)
     }
 }
 

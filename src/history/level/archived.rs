@@ -26,6 +26,8 @@ pub struct ArchivedFiles {
     directories: BTreeMap<PathHash, DirectoryTime>,
     /// The short hashes of the paths with dates, without those dates.
     undated: BTreeSet<u32>,
+    /// The short hashes of the paths that the mails in `cur` had before they were read.
+    read_mail: BTreeSet<u32>,
     held_bytes: usize,
     /// Whether a member may be an increment whose files are unknown.
     pub has_unread_archive: bool,
@@ -54,6 +56,13 @@ impl Absence<'_> {
     }
 }
 
+/// Returns `mail/new/NAME` for `mail/cur/NAME:2,FLAGS`, which is how a Maildir marks a mail as read.
+fn path_before_reading(path: &[u8]) -> Option<Vec<u8>> {
+    let mailbox = parent_path(path).strip_suffix(b"cur")?;
+    let name = base_name(path).split(|byte| *byte == b':').next()?;
+    Some([mailbox, b"new/", name].concat())
+}
+
 impl ArchivedFiles {
     /// Adds a member.
     pub fn add(&mut self, entry: &Entry<'_>) {
@@ -73,6 +82,7 @@ impl ArchivedFiles {
         }
 
         self.undated.extend(undated);
+        self.read_mail.extend(path_before_reading(&path).map(|path| short_hash(path_hash(&path))));
         if entry.kind == EntryKind::Directory {
             self.directory(hash, &path).modified = Some(modified);
         }
@@ -104,6 +114,7 @@ impl ArchivedFiles {
             return;
         }
         self.undated.extend(&other.undated);
+        self.read_mail.extend(&other.read_mail);
         for (hash, members) in &other.members.0 {
             self.members.0.entry(*hash).or_default().extend(members);
         }
@@ -181,11 +192,13 @@ impl ArchivedFiles {
         // After the first backup of a young tree, only the number of files tells such a job from an incremental one.
         let has_lost_young_files =
             earlier.previous_backup.is_none() && oldest_missing <= time && time <= oldest_present;
+        // Imported files keep their old dates, so an old file only counts if the earlier backup had it too.
+        let has_read_mail = earlier.paths().any(|file| self.read_mail.contains(&file.hash));
+        let may_have_old_file = oldest_present < old_before && (has_unchanged_file || has_read_mail);
+        let has_lost_old_files = lacks_old_file && !may_have_old_file;
         match (has_fewer_files, has_unchanged_file) {
-            // The dates of its own files do not matter, because imported files keep their old ones.
-            (true, false) => lacks_old_file || has_lost_young_files,
-            (false, false) => lacks_old_file,
-            (true, true) => lacks_old_file && old_before <= oldest_present,
+            (true, false) => has_lost_old_files || has_lost_young_files,
+            (false, false) | (true, true) => has_lost_old_files,
             (false, true) => false,
         }
     }

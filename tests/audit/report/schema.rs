@@ -360,6 +360,8 @@ fn receipts_have_all_fields_of_their_schema() {
     assert_eq!(validate(&schema, &stored, &schema), None);
     let keys = |value: &Value| value.as_object().unwrap().keys().cloned().collect::<BTreeSet<_>>();
     let missing = [
+        "accepted_shrinkage",
+        "shrunk_since",
         "chain",
         "changed_files",
         "job",
