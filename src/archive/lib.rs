@@ -72,8 +72,8 @@ pub use detect::{
 };
 pub use pack::{
     ChangedFile, DatabaseFile, DatabaseLimits, DatabaseSnapshot, DiskDirectory, DiskFile, FileChange, FileStatus,
-    PackError, PackOptions, PackSummary, PathSelector, SQLITE_SIDECARS, TarWriter, estimate_size, is_sqlite_file, pack,
-    pack_all,
+    OwnerNames, PackError, PackOptions, PackSummary, PathSelector, SQLITE_SIDECARS, TarWriter, estimate_size,
+    is_sqlite_file, pack, pack_all,
 };
 pub use unpack::{
     INCOMPLETE_MARKER, MetadataPolicy, OwnerSource, RefusalReason, RefusedMember, Staging, TargetError, UnpackError,

@@ -109,6 +109,11 @@ pub(crate) fn audit_with(
         verdict = verdict.max(Readiness::Undecided);
     }
 
+    // A mistake in a table switches its checks off.
+    if options.fail_on_warning && !series.warnings.is_empty() {
+        verdict = verdict.max(Readiness::NotReady);
+    }
+
     let mut unidentified = Vec::new();
     // Without `--parts`, the required parts are inferred from the backups. A damaged archive may be the only backup of,
     // say, UCP. If it were ignored, UCP would not be required, and the cluster would seem ready.

@@ -108,6 +108,11 @@ impl<'a> BackupCollection<'a> {
         &self.found
     }
 
+    /// Returns the paths that the user has named.
+    pub fn named(&self) -> &[ArchivePath] {
+        self.named
+    }
+
     /// Returns the series that the user has stated.
     pub fn tables(&self) -> &Arc<SeriesTables> {
         &self.options.grouping.tables

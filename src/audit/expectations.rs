@@ -1,5 +1,5 @@
 //! Applies `--max-age` and the tables of series to the archives that `veritar verify` reads. Only the newest backup of
-//! each series has to be recent, and has to restore the required files.
+//! each series has to be recent, has to restore the required files, and is compared for `min-size-ratio`.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
@@ -8,7 +8,7 @@ use jiff::tz::TimeZone;
 use jiff::{SignedDuration, Timestamp};
 use veritar_core::{Finding, Location, code, human_duration};
 use veritar_history::document::ArchiveRecord;
-use veritar_history::{AgeLimit, BackupTime, CLOCK_TOLERANCE, Grouping, SeriesTable, TimeSource, date_in};
+use veritar_history::{AgeLimit, BackupTime, CLOCK_TOLERANCE, Grouping, ItemChoices, SeriesTable, TimeSource, date_in};
 use veritar_io::ArchivePath;
 use veritar_report::{ArchiveReport, archive_record};
 use veritar_verify::{Outcome, Verification, VerifyOptions};
@@ -28,15 +28,24 @@ pub struct SeriesExpectations {
     superseded: BTreeMap<ArchivePath, ArchivePath>,
     /// The time of the newest archive of each series, as far as it is known before the archive is read.
     times: BTreeMap<ArchivePath, BackupTime>,
-    /// The records of each series with required files so far, by its newest archive.
+    /// Present if the sizes are compared for `min-size-ratio`. It has the accepted losses.
+    size_choices: Option<ItemChoices>,
+    /// The number of series in which that was not possible, because the newest full backup has no predecessor.
+    pub uncompared: usize,
+    /// The records of each series with required files or compared sizes so far, by its newest archive.
     records: BTreeMap<ArchivePath, Vec<ArchiveRecord>>,
 }
 
 impl SeriesExpectations {
     /// Finds the newest of the `archives` in each series. If that needs the results for the others, it is moved behind
     /// them. Returns `None` if nothing is expected.
-    pub fn new(max_age: Option<Duration>, archives: &mut [ArchivePath], grouping: &Grouping) -> Option<Self> {
-        if max_age.is_none() && grouping.tables.iter().next().is_none() {
+    pub fn new(
+        max_age: Option<Duration>,
+        size_choices: Option<ItemChoices>,
+        archives: &mut [ArchivePath],
+        grouping: &Grouping,
+    ) -> Option<Self> {
+        if max_age.is_none() && size_choices.is_none() && grouping.tables.iter().next().is_none() {
             return None;
         }
         let max_age = max_age.map(|age| SignedDuration::try_from(age).unwrap_or(SignedDuration::MAX));
@@ -48,17 +57,17 @@ impl SeriesExpectations {
             };
             times.extend(newest.time.map(|time| (newest.archive.clone(), time)));
             superseded.extend(series.iter().map(|older| (older.archive.clone(), newest.archive.clone())));
-            if table.is_some_and(|table| !table.required.is_empty()) {
+            if size_choices.is_some() || table.is_some_and(|table| !table.required.is_empty()) {
                 records.insert(newest.archive.clone(), Vec::new());
             }
         }
         archives.sort_by_key(|archive| records.contains_key(archive));
-        Some(Self { max_age, grouping: grouping.clone(), superseded, times, records })
+        Some(Self { max_age, grouping: grouping.clone(), superseded, times, size_choices, uncompared: 0, records })
     }
 
     /// Adds the findings about one archive. Returns its age in seconds if it is the newest and recent enough.
     pub fn check(&mut self, path: &ArchivePath, options: &VerifyOptions, verified: &mut Verification) -> Option<i64> {
-        let missing = self.missing_files(path, options, verified);
+        let missing = self.findings_of_series(path, options, verified);
         let tables = self.grouping.tables.all_of(&path.name());
         if let Some(finding) = overlap(&tables, &path.name()) {
             verified.add_finding(finding, options);
@@ -74,20 +83,41 @@ impl SeriesExpectations {
         self.check_age(path, AgeLimit::of(table, self.max_age, None)?, options, verified)
     }
 
-    /// Remembers an archive. For the newest of a series, returns what an audit says about the required files.
-    fn missing_files(&mut self, path: &ArchivePath, options: &VerifyOptions, verified: &Verification) -> Vec<Finding> {
+    /// Remembers an archive. For the newest of a series, returns what an audit says about the required files and
+    /// the size.
+    fn findings_of_series(
+        &mut self,
+        path: &ArchivePath,
+        options: &VerifyOptions,
+        verified: &mut Verification,
+    ) -> Vec<Finding> {
         let Some(earlier) = self.records.get_mut(self.superseded.get(path).unwrap_or(path)) else { return Vec::new() };
         earlier.push(record_of(verified));
         let Some(records) = self.records.remove(path) else { return Vec::new() };
-        let audit = audit_records(records, &self.grouping, options);
+        let audit = audit_records(records, &self.grouping, options, self.size_choices.clone().unwrap_or_default());
 
-        // A failing archive has its own report, but nothing else would tell that the chain is incomplete.
-        let mut codes =
-            BTreeSet::from([code::RULE_MISSING.id, code::AUDIT_REQUIRED_UNKNOWN.id, code::AUDIT_CHAIN_GAP.id]);
-        if audit.series.listed.iter().any(|series| series.newest().is_some_and(|newest| newest.is_incremental)) {
-            codes.insert(code::AUDIT_NEWEST_UNCHECKED.id);
+        let mut codes = BTreeSet::new();
+        if self.size_choices.is_some() {
+            codes.extend([code::RULE_SHRUNK.id, code::RULE_UNMATCHED.id]);
+            // The verification has noted that it could not compare the size.
+            let rules: Vec<_> = verified
+                .facts
+                .size_rules
+                .iter()
+                .map(|rule| Some(format!("{}#archive.min-size-ratio", rule.set)))
+                .collect();
+            verified.findings.retain(|finding| !rules.contains(&finding.rule));
         }
-        findings_of(audit).filter(|finding| codes.contains(finding.code.id)).collect()
+        if self.grouping.tables.of(&path.name()).is_some_and(|table| !table.required.is_empty()) {
+            // A failing archive has its own report, but nothing else would tell that the chain is incomplete.
+            codes.extend([code::RULE_MISSING.id, code::AUDIT_REQUIRED_UNKNOWN.id, code::AUDIT_CHAIN_GAP.id]);
+            if audit.series.listed.iter().any(|series| series.newest().is_some_and(|newest| newest.is_incremental)) {
+                codes.insert(code::AUDIT_NEWEST_UNCHECKED.id);
+            }
+        }
+        let findings: Vec<Finding> = findings_of(audit).filter(|finding| codes.contains(finding.code.id)).collect();
+        self.uncompared += usize::from(findings.iter().any(|finding| *finding.code == code::RULE_UNMATCHED));
+        findings
     }
 
     /// Adds a finding to `outcome` if the archive is the newest of its series and is too old or has no date.
@@ -152,7 +182,7 @@ pub fn check_named_archive(
 ) {
     let Some(table) = grouping.tables.of(&path.name()).filter(|table| !table.required.is_empty()) else { return };
     let options = &VerifyOptions { severities: options.severities.with(&table.severities), ..options.clone() };
-    let audit = audit_records(vec![record_of(verified)], grouping, options);
+    let audit = audit_records(vec![record_of(verified)], grouping, options, ItemChoices::default());
     for missing in findings_of(audit).filter(|finding| *finding.code == code::RULE_MISSING) {
         verified.add_finding(missing, options);
     }
@@ -168,10 +198,16 @@ fn record_of(verified: &Verification) -> ArchiveRecord {
     record
 }
 
-fn audit_records(mut records: Vec<ArchiveRecord>, grouping: &Grouping, options: &VerifyOptions) -> Audit {
+fn audit_records(
+    mut records: Vec<ArchiveRecord>,
+    grouping: &Grouping,
+    options: &VerifyOptions,
+    items: ItemChoices,
+) -> Audit {
     add_receipts(&mut records, &[]);
     let mut auditing = AuditOptions::at(Timestamp::now());
     auditing.grouping = grouping.clone();
+    auditing.items = items;
     auditing.severities = options.severities.clone();
     audit(&records, &auditing)
 }

@@ -26,7 +26,9 @@ const PARALLEL_REQUESTS: usize = 16;
 fn read_receipt(archive: &ArchivePath) -> Option<Receipt> {
     let mut receipt = sidecar_receipt(archive)?;
     // These fields take 4 KB per receipt, and thousands of receipts are in memory at once.
-    receipt.report = None;
+    if !receipt.has_accepted_size_ratio() {
+        receipt.report = None;
+    }
     receipt.digests = BTreeMap::new();
     let name = archive.file_name()?;
     if receipt.archive != name_before_rejection(name).unwrap_or(name) {

@@ -944,6 +944,18 @@ codes! {
         "member permissions are too open",
         "After a restore, more users than intended can read the file. It may contain a secret, such as a private key.",
         "Restrict the permissions after the restore, and find out who changed the original permissions.";
+    RULE_OWNER = "rule/owner", Flawed, Error, Fail,
+        "member has another owner or group",
+        "After a restore, the wrong users can read or change the file, and the program that needs it may be unable to.",
+        "Correct the owner of the original file, then run the backup again.";
+    RULE_DIGEST = "rule/digest", Flawed, Error, Fail,
+        "member does not have the SHA-256 that the rule states",
+        "The file has changed since the rule was written, or it is damaged.",
+        "Compare the member with the original. If the change is intended, put the new digest into the rule.";
+    RULE_UNCHECKED = "rule/unchecked", Unchecked, Error, Inconclusive,
+        "condition of a rule cannot be checked",
+        "The rule asks for an owner, a group or permissions, but the backup does not store them. This finding is as severe as a violation of the rule would be.",
+        "If the archive has only the numbers of its owners, write a number in the rule. Otherwise, remove the condition.";
     RULE_ENTRIES = "rule/entries", Incomplete, Error, Fail,
         "too few members",
         "The backup probably ended early. If the backup program crashes between two members, the archive can look valid although the remaining members are missing.",
@@ -1073,6 +1085,14 @@ codes! {
         "text file is empty",
         "The file was created but never written, or its content was lost. A restore would replace the settings with an empty file.",
         "Check the original file, then run the backup again.";
+    TEXT_LINE_MISSING = "text/line-missing", Flawed, Error, Fail,
+        "text file lacks a required line",
+        "No line of the file matches a regular expression that the rule requires.",
+        "Print the member with `veritar cat`. Correct the original file, then run the backup again.";
+    TEXT_LINE_FORBIDDEN = "text/line-forbidden", Flawed, Error, Fail,
+        "text file has a forbidden line",
+        "A line of the file matches a regular expression that the rule forbids.",
+        "Print the member with `veritar cat`. Correct the original file, then run the backup again.";
     JSON_MALFORMED = "json/malformed", Damaged, Error, Fail,
         "invalid JSON or YAML",
         "The file was truncated, overwritten or replaced, so a restore cannot read it.",
@@ -1093,6 +1113,10 @@ codes! {
         "JSON document has no content",
         "The rule expects a JSON object with at least one key. The document is `{}`, `null`, or another value that is not an object. The original file or database row was emptied, or its content was never written.",
         "Print the member with `veritar cat`, and compare it with the original. Then run the backup again.";
+    JSON_OTHER_VALUE = "json/other-value", Flawed, Error, Fail,
+        "JSON value differs from the required one",
+        "The document is valid, but does not have the value that the rule requires.",
+        "Print the member with `veritar cat`. Correct the original file, then run the backup again.";
     JSON_UNFIT = "json/unfit-value", Flawed, Warning, Fail,
         "JSON value has an unexpected type",
         "A rule needs this value, for example as a version or as the name of another member. veritar cannot use a value of this type, so it skipped the checks that need the value.",

@@ -53,8 +53,8 @@ pub use census::{
 pub use facts::{
     AgeRule, ChainLink, DuplicityChain, Facts, FileHashes, INTERLOCK_CONFIG, InnerSnapshotArchive,
     InnerSnapshotArchives, Listing, ListingReader, LossSigns, OlderChainFault, OtherFile, Packaging, PackagingLayer,
-    RequiredFiles, RequiredMatches, SnapshotArchive, VerifiedSet, VerifiedSets, advice_for_required,
-    suggests_data_loss,
+    RequestedFiles, RequiredFiles, RequiredMatches, SizeRule, SnapshotArchive, VerifiedSet, VerifiedSets,
+    advice_for_required, suggests_data_loss,
 };
 pub use fields::Level;
 pub use level::{Absence, ArchivedFiles, DirectoryTime, MemberHashes, PathSample, looks_full};

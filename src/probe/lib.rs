@@ -80,8 +80,10 @@ mod secrets;
 mod settings;
 mod sql_dump;
 mod sqlite;
+mod stated_digest;
 mod swarm_state;
 mod text;
+mod text_lines;
 
 pub use by_content::{
     EMPTY_FACT, damage_probe, database_log_probe, fully_checked_file, is_finding_of, is_image_part, means_no_data,
@@ -117,6 +119,7 @@ pub use sql_dump::{
 pub use sqlite::{
     DatabaseLog, LogKind, LogReader, ROWS_IN_MISSING_LOG, SqliteDatabases, TaggedMember, may_have_rows_in_log,
 };
+pub use stated_digest::sha256_probe;
 
 // Only the tests, benchmarks and fuzz targets use these.
 pub use pki::{PairCheck, PublicHalf, check_issuer, check_key};

@@ -5,6 +5,7 @@ use veritar_core::{code, to_u64};
 
 use crate::kind::{Probe, ProbeKind, ProbeSettings};
 use crate::result::ProbeResult;
+use crate::text_lines::{LineRules, MAX_SEARCHED_BYTES};
 
 pub(crate) static KIND: ProbeKind = ProbeKind {
     name: "text",
@@ -13,6 +14,11 @@ pub(crate) static KIND: ProbeKind = ProbeKind {
     settings: &[
         ("encoding", "`utf-8` (the default, with or without byte order mark) or `ascii`"),
         ("empty", "whether the file may be empty: `allowed` (the default) or `refused`"),
+        ("required", "regular expressions that must each match a part of some line, such as `'^PermitRootLogin no$'`"),
+        (
+            "forbidden",
+            "regular expressions that no line may match. The finding has the number of the line, not its text",
+        ),
         (
             "facts",
             "text from the file to report as facts, each in the form `NAME=START`. For example, with \
@@ -42,6 +48,7 @@ struct Settings {
     refuses_empty: bool,
     /// The name of each fact, and the prefix of the line that holds its value.
     facts: Vec<(String, String)>,
+    lines: LineRules,
 }
 
 impl Settings {
@@ -56,7 +63,7 @@ impl Settings {
 
         let is_ascii_only = chooses_alternative(settings, "encoding", "utf-8", "ascii")?;
         let refuses_empty = chooses_alternative(settings, "empty", "allowed", "refused")?;
-        Ok(Self { is_ascii_only, refuses_empty, facts })
+        Ok(Self { is_ascii_only, refuses_empty, facts, lines: LineRules::parse(settings)? })
     }
 }
 
@@ -82,8 +89,9 @@ struct TextProbe {
     has_byte_order_mark: bool,
     has_non_ascii: bool,
     line_ends: LineEnds,
-    /// The start of the current line, if facts are wanted.
+    /// The start of the current line, if facts or regular expressions need it.
     line: String,
+    finished_lines: u64,
     /// Name and value of the facts found.
     found: Vec<(String, String)>,
 }
@@ -157,8 +165,10 @@ impl TextProbe {
                 self.invalid = Some((offset(), problem));
                 return;
             }
+            let ends_crlf = character == '\n' && self.line_ends.is_after_cr;
             self.line_ends.update(character);
-            if !self.settings.facts.is_empty() {
+            let needs_lines = !self.settings.facts.is_empty() || !self.settings.lines.is_empty();
+            if needs_lines && !ends_crlf {
                 self.add_to_line(character);
             }
         }
@@ -168,13 +178,16 @@ impl TextProbe {
     fn add_to_line(&mut self, character: char) {
         if matches!(character, '\n' | '\r') {
             self.finish_line();
-        } else if self.line.len() < MAX_LINE_BYTES {
+        } else if self.line.len() < MAX_SEARCHED_BYTES {
             self.line.push(character);
         }
     }
 
-    /// Keeps the facts of the current line.
+    /// Searches the current line, and keeps its facts.
     fn finish_line(&mut self) {
+        self.finished_lines = self.finished_lines.saturating_add(1);
+        self.settings.lines.add_line(&self.line, self.finished_lines);
+        self.line.truncate(self.line.ceil_char_boundary(MAX_LINE_BYTES));
         for (name, start) in &self.settings.facts {
             let Some(rest) = self.line.strip_prefix(start.as_str()) else { continue };
             let value = rest.trim().trim_matches(['"', '\'']);
@@ -244,7 +257,10 @@ impl Probe for TextProbe {
         }
 
         self.line_ends.finish();
-        self.finish_line();
+        if !self.line.is_empty() {
+            self.finish_line();
+        }
+        self.settings.lines.report(&mut result);
         for (name, value) in std::mem::take(&mut self.found) {
             result.add_fact(name, value);
         }

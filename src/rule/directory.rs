@@ -27,6 +27,16 @@ pub(crate) struct DirectoryRule {
 pub struct SidecarPatterns(pub(crate) Vec<Pattern>);
 
 impl SidecarPatterns {
+    /// Reads the result of [`Self::texts`].
+    pub fn from_texts(texts: &[String]) -> Self {
+        Self(texts.iter().filter_map(|text| Pattern::parse_again(text.clone()).ok()).collect())
+    }
+
+    /// Returns the patterns as they are written.
+    pub fn texts(&self) -> Vec<String> {
+        self.0.iter().map(|pattern| pattern.text.clone()).collect()
+    }
+
     /// Returns whether `name` is the name of a sidecar file.
     pub fn contains(&self, name: &[u8]) -> bool {
         self.0.iter().any(|pattern| pattern.matches_name(name))

@@ -83,6 +83,8 @@ pub struct Evaluation {
     pub unapplied_rules: Vec<String>,
     /// The `max-age` of each applied rule set, if the time of the backup is known.
     pub age_limits: Vec<AppliedAgeLimit>,
+    /// The `min-size-ratio` of each applied rule set.
+    pub size_ratios: Vec<AppliedSizeRatio>,
     /// The user's rules, as `set#rule`, that lack members even if those count that an increment only lists.
     pub unlisted_rules: Vec<String>,
 }
@@ -97,6 +99,17 @@ pub struct AppliedAgeLimit {
     /// The age that it may have.
     pub max_seconds: i64,
     /// The severity of a greater age.
+    pub severity: veritar_core::code::Severity,
+}
+
+/// The `min-size-ratio` of a rule set that applies.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct AppliedSizeRatio {
+    /// The identifier of the rule set.
+    pub set: String,
+    /// The least size.
+    pub ratio: veritar_core::SizeRatio,
+    /// The severity of a smaller size.
     pub severity: veritar_core::code::Severity,
 }
 

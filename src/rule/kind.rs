@@ -10,6 +10,8 @@ use veritar_core::code::Severity;
 use veritar_probe::ProbeSpec;
 
 use crate::condition::Conditions;
+use crate::each_directory::EachDirectory;
+use crate::ownership::Account;
 use crate::pattern::Pattern;
 use crate::references::ReferencePart;
 use crate::set::{Bounds, FindingOverrides};
@@ -44,6 +46,7 @@ pub(crate) enum RuleKind {
     Entry(EntryRule),
     /// A `[[forbidden]]` rule, with the patterns that no member may match.
     Forbidden(Vec<Pattern>),
+    EachDirectory(EachDirectory),
     Capture(Capture),
     /// A `[[group]]` rule.
     Sequence(SequenceRule),
@@ -68,6 +71,7 @@ impl RuleKind {
     pub(crate) fn paths(&self) -> &[Pattern] {
         match self {
             Self::Entry(EntryRule { paths, .. }) | Self::Forbidden(paths) => paths,
+            Self::EachDirectory(rule) => &rule.paths,
             _ => &[],
         }
     }
@@ -75,6 +79,7 @@ impl RuleKind {
     pub(crate) fn paths_mut(&mut self) -> &mut [Pattern] {
         match self {
             Self::Entry(EntryRule { paths, .. }) | Self::Forbidden(paths) => paths,
+            Self::EachDirectory(rule) => &mut rule.paths,
             _ => &mut [],
         }
     }
@@ -88,10 +93,14 @@ impl RuleKind {
         }
     }
 
-    /// Returns whether the members that match this rule are foreign to the backup: they are forbidden, or they are
-    /// backups of their own. Such a rule does not suppress or lower the faults that are found in their content.
+    /// Returns whether the members that match this rule are foreign to the backup: they are forbidden, backups of
+    /// their own, or merely in a directory of `in-each`. Such a rule does not suppress or lower the faults that are
+    /// found in their content.
     pub(crate) fn matches_foreign_members(&self) -> bool {
-        matches!(self, Self::Forbidden(_) | Self::Entry(EntryRule { is_separate_backup: true, .. }))
+        matches!(
+            self,
+            Self::Forbidden(_) | Self::EachDirectory(_) | Self::Entry(EntryRule { is_separate_backup: true, .. })
+        )
     }
 
     /// Returns the identifiers of all `[[entry]]` rules that this rule refers to.
@@ -115,6 +124,8 @@ pub(crate) struct EntryRule {
     pub(crate) kinds: Vec<EntryKind>,
     pub(crate) size: Bounds,
     pub(crate) mode_max: Option<u32>,
+    pub(crate) owner: Option<Account>,
+    pub(crate) group: Option<Account>,
     pub(crate) probes: Vec<Arc<ProbeSpec>>,
     /// The key `beside`: whether the members may also be sidecar files next to the archive.
     pub(crate) may_be_sidecar: bool,

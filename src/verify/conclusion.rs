@@ -6,7 +6,6 @@
 //! A *rule set* describes the backups of one *product*, such as PostgreSQL. To *grade* a finding is to give it its
 //! final severity. A *record* is a stored digest or signature of the archive file.
 
-use std::collections::HashSet;
 use std::sync::Arc;
 
 use veritar_core::code::{self, Severity};
@@ -15,10 +14,11 @@ use veritar_core::{
 };
 use veritar_envelope::Format;
 use veritar_history::document::is_generic_rule_set;
-use veritar_history::{AgeRule, ChainLink, Facts};
+use veritar_history::{AgeRule, ChainLink, Facts, RequestedFiles, SizeRule};
 use veritar_io::ArchivePath;
 use veritar_rule::{
-    ARCHIVE_ONLY, AppliedAgeLimit, Evaluation, RuleSelection, RuleSet, VendorCheck, VendorResult, is_built_in_product,
+    ARCHIVE_ONLY, AppliedAgeLimit, AppliedSizeRatio, Evaluation, RuleSelection, RuleSet, VendorCheck, VendorResult,
+    is_built_in_product,
 };
 
 use crate::archive::wrong_suffix;
@@ -26,7 +26,7 @@ use crate::backup_manifest::{ManifestUse, manifest_comparison};
 use crate::compare::Record;
 use crate::duplicity::{OtherChains, RestoredChain};
 use crate::facts::packaging;
-use crate::grading::{FaultOrigin, Grading, relevant_rule_findings};
+use crate::grading::{FaultOrigin, Grading, is_irregular_end_accepted, relevant_rule_findings};
 use crate::options::VerifyOptions;
 use crate::outcome::{MemberCounts, Outcome, Secrets, Verdict, layers};
 use crate::policy::PolicyFindings;
@@ -56,8 +56,8 @@ pub(crate) struct ReadArchive {
     pub(crate) second_pass: Option<SecondPass>,
     /// The findings about sidecar files.
     pub(crate) sidecar_findings: Vec<Finding>,
-    /// The member paths by which the rules know the sidecar files.
-    pub(crate) sidecar_paths: HashSet<Vec<u8>>,
+    /// The sidecar files that the rules have asked for.
+    pub(crate) requested_files: Option<RequestedFiles>,
     /// The message to report if the input is a directory and a program was writing to it.
     pub(crate) in_use: Option<String>,
     pub(crate) other_chains: OtherChains,
@@ -110,6 +110,8 @@ impl ReadArchive {
             format,
             is_complete: facts.is_complete,
             is_in_use: self.in_use.is_some(),
+            accepts_end: !evaluation.rule_sets.iter().any(|set| set.has_product_rules)
+                && is_irregular_end_accepted(&self.read_outcome.findings, &options.severities),
             allows_zeros_at_end: applied.iter().any(|set| allows_zeros_at_end(set)),
             needs_no_end_marker: (allows_unknown(options) || self.read_outcome.records.is_published)
                 && options.severities.get(&code::SQL_NO_END).is_none(),
@@ -159,6 +161,10 @@ impl ReadArchive {
         for AppliedAgeLimit { set, time, max_seconds, severity } in evaluation.age_limits.drain(..) {
             structure.age_rules.push(AgeRule { set, time, max_seconds, severity });
         }
+        for AppliedSizeRatio { set, ratio, severity } in evaluation.size_ratios.drain(..) {
+            structure.size_rules.push(SizeRule { set, per_million: ratio.per_million, severity });
+        }
+        structure.requested_files = self.requested_files.take();
         let mut unlisted = std::mem::take(&mut verified.unlisted);
         unlisted.merge(&self.read_outcome.unlisted);
         unlisted.merge(&evaluation.unlisted);
@@ -290,12 +296,10 @@ impl ReadArchive {
         findings.append(&mut rules.findings);
         let has_members = self.read_outcome.summary.is_some_and(|summary| summary.format != Format::File);
         for mut finding in rules.content_findings.drain(..) {
-            let is_sidecar = self.is_sidecar(&finding.location);
-            if is_sidecar {
-                finding.location.offset = None;
-            }
             if is_intact && has_members {
-                offer_to_skip(&mut finding, if is_sidecar { FaultOrigin::Sidecar } else { origin });
+                // Only a sidecar file has no offset.
+                let origin = if finding.location.offset.is_none() { FaultOrigin::Sidecar } else { origin };
+                offer_to_skip(&mut finding, origin);
             }
             findings.push(finding);
         }
@@ -305,11 +309,6 @@ impl ReadArchive {
         findings.extend(about_archive.into_iter().flatten());
         findings.append(&mut self.sidecar_findings);
         findings
-    }
-
-    /// Whether `location` is in a sidecar file. The rules see such a file as a member at offset 0.
-    fn is_sidecar(&self, location: &Location) -> bool {
-        location.offset == Some(0) && location.entry.as_deref().is_some_and(|path| self.sidecar_paths.contains(path))
     }
 
     /// Warns about SQLite databases without rows and without logs, unless a rule has already done so.

@@ -11,6 +11,7 @@ use veritar_rule::Evaluation;
 
 use crate::relaxed::RelaxedChecks;
 use crate::settle::ReadOutcome;
+use crate::severity_overrides::SeverityOverrides;
 
 /// The circumstances that make some findings irrelevant.
 pub(crate) struct Grading {
@@ -20,6 +21,8 @@ pub(crate) struct Grading {
     pub(crate) is_complete: bool,
     /// Whether a program was writing to the directory that was read.
     pub(crate) is_in_use: bool,
+    /// Whether no product's rules apply, and the user has accepted all that is irregular about the end of the archive.
+    pub(crate) accepts_end: bool,
     /// Whether extra zeros at the end are normal for the product that wrote the archive, according to its rule set.
     pub(crate) allows_zeros_at_end: bool,
     /// Whether a receipt proves that `veritar backup command` has verified and published these bytes. That command
@@ -50,6 +53,8 @@ impl Grading {
         {
             // A truncated layer already explains why the dump inside it is truncated.
             self.format == Some(Format::File) && !self.is_complete
+        } else if code == &code::RULE_TAR_POLICY {
+            self.accepts_end
         } else if code == &code::SQL_NO_END {
             self.needs_no_end_marker
         } else if code == &code::RULES_NONE {
@@ -58,6 +63,13 @@ impl Grading {
             code == &code::TAR_ZEROS_AT_END && self.allows_zeros_at_end
         }
     }
+}
+
+/// Whether the end of an archive is irregular, and the user has lowered all `findings` about that to `info`.
+pub(crate) fn is_irregular_end_accepted(findings: &[Finding], severities: &SeverityOverrides) -> bool {
+    let codes = [&code::TAR_END_MISSING, &code::TAR_TRAILING, &code::CPIO_TRAILING];
+    let mut irregular = findings.iter().filter(|finding| codes.contains(&finding.code)).peekable();
+    irregular.peek().is_some() && irregular.all(|finding| severities.get(finding.code) == Some(Severity::Info))
 }
 
 /// What is known about the origin of a problem in the content of a member.

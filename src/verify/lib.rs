@@ -90,6 +90,7 @@ mod policy;
 mod relaxed;
 mod repair;
 mod request;
+mod requested_files;
 mod result;
 mod salvaging;
 mod search;
@@ -155,6 +156,7 @@ pub use repair::{
     errors_in_file, repair, write_salvaged_tar,
 };
 pub use request::Request;
+pub use requested_files::requested_files_version;
 pub use result::{Contents, Verification};
 pub use search::{Exclusions, FileKinds, FoundArchives, HOLD_SUFFIX, has_archive_suffix};
 pub use settle::{ReadOutcome, Settled, Unsettled};

@@ -2,6 +2,8 @@
 
 use std::sync::Arc;
 
+use veritar_io::ArchivePath;
+
 use crate::search::Exclusions;
 use crate::survey::SurveyRequest;
 
@@ -16,6 +18,8 @@ pub struct Request {
     pub named_paths: Vec<Vec<u8>>,
     /// When the backup that is writing the archive started, in seconds since 1970. Rules compute the age from it.
     pub backup_time: Option<i64>,
+    /// Where that backup will store the archive. The user's rules look for their sidecar files there.
+    pub destination: Option<ArchivePath>,
     /// Whether `layer-bytes=0` is the default of the command, so that it does not count as a relaxed setting.
     pub skips_layers_by_default: bool,
 }

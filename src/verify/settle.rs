@@ -293,16 +293,22 @@ impl ComparedRecords {
     pub(crate) fn of(records: &[Record], compare: impl FnMut(&Record) -> (Comparison, Vec<Finding>)) -> Self {
         let mut compared = Self::default();
         let results: Vec<(Comparison, Vec<Finding>)> = records.iter().map(compare).collect();
-        compared.has_matching_digest = records
+        let matching: Vec<&Record> = records
             .iter()
             .zip(&results)
-            .any(|(record, (comparison, _))| record.has_digest() && comparison.agrees == Some(true));
+            .filter(|(record, (comparison, _))| record.has_digest() && comparison.agrees == Some(true))
+            .map(|(record, _)| record)
+            .collect();
+        compared.has_matching_digest = !matching.is_empty();
+        // A receipt or the archive's own checksum file outranks all lists.
+        let matching_list = matching.first().filter(|_| matching.iter().all(|record| record.may_be_outdated()));
 
         for (record, (mut comparison, findings)) in records.iter().zip(results) {
             let is_mismatch = comparison.agrees == Some(false);
             let is_outdated = is_mismatch && compared.has_matching_digest && record.may_be_outdated();
             if is_outdated {
                 comparison.meaning = "outdated, because another recorded digest matches this file";
+                compared.findings.extend(matching_list.and_then(|list| record.disagreement_with(list)));
             } else {
                 compared.findings.extend(findings);
             }

@@ -2,46 +2,23 @@
 //!
 //! Sidecar files are separate files that belong to an archive: its receipt, checksums and signatures, the manifest and
 //! other parts of a backup, or the log of a database.
-//!
-//! The rules can ask for such a file, and then check it with *probes*, which are parsers for one kind of content.
 
-use std::collections::HashSet;
-use std::io::{self, Read as _};
-use std::sync::Arc;
+use std::io;
 
-use veritar_archive::SingleFile;
-use veritar_core::code::{self, Code};
-use veritar_core::{Entry, EntryKind, Finding, Location};
+use veritar_core::Finding;
 use veritar_io::{ArchivePath, CHUNK_BYTES};
-use veritar_probe::{Evidence, ProbeInput, fully_checked_file};
-use veritar_rule::RuleEvaluator;
 
 use crate::archive::Archive;
 use crate::backup_manifest::{BackupManifest, sibling_names_without_signatures};
 use crate::compare::{Record, other_algorithms};
-use crate::content::ContentCheck;
 use crate::digest::{ArchiveHasher, hash_source};
 use crate::error::Error;
-use crate::options::{ReadOptions, VerifyOptions};
+use crate::options::ReadOptions;
 use crate::records;
 use crate::settle::ComparedRecords;
 
 /// Maximum size of a `backup_manifest`. A database cluster with a million files has 200 MiB.
 const MANIFEST_BYTES: u64 = 1 << 30;
-
-/// The file name suffix, finding code and message for each kind of SQLite log that holds changes to a database.
-const LOGS: [(&str, &Code, &str); 2] = [
-    (
-        "-journal",
-        &code::SQLITE_JOURNAL,
-        "the database was copied during a transaction; restore it together with the -journal file next to it",
-    ),
-    (
-        "-wal",
-        &code::SQLITE_LOG,
-        "the latest changes are in the -wal file next to the database; restore both files together",
-    ),
-];
 
 impl Archive {
     /// Adds the records and the manifest from the sidecar files of the archive. A manifest that is already set is kept.
@@ -107,117 +84,4 @@ fn read_manifest(archive: &ArchivePath) -> io::Result<Option<BackupManifest>> {
     }
     // A user who may not list the directory can still verify the archive.
     Ok(BackupManifest::absent(name, || sibling_names_without_signatures(archive).ok()))
-}
-
-/// A sidecar file that the rules ask for.
-struct WantedFile {
-    /// The name of the file in the directory of the archive.
-    name: String,
-    /// The member path by which the rules know the file.
-    path: Vec<u8>,
-}
-
-fn wanted_files(evaluator: &mut RuleEvaluator, archive: &ArchivePath, is_complete: bool) -> Vec<WantedFile> {
-    let wanted = evaluator.sidecar_patterns(is_complete);
-    // If the rules ask by pattern instead of by exact name, the directory must be listed.
-    let Some(paths) = wanted.names() else {
-        let mut names = archive.sibling_names().unwrap_or_default();
-        names.retain(|name| wanted.contains(name.as_bytes()));
-        return names.into_iter().map(|name| WantedFile { path: name.clone().into_bytes(), name }).collect();
-    };
-
-    // A database file such as `shop.db` is presented to the rules as an archive with one member, under a fixed path.
-    // The rules ask for its log by that path plus `-wal`. Replacing the fixed path with the real file name gives
-    // `shop.db-wal`.
-    let archive_name = archive.file_name().unwrap_or_default();
-    let only_top_level_name = evaluator.only_top_level_name();
-    let file_name = |path: &[u8]| match only_top_level_name.and_then(|member| path.strip_prefix(member)) {
-        Some(suffix) if LOGS.iter().any(|(log_suffix, ..)| log_suffix.as_bytes() == suffix) => {
-            format!("{archive_name}{}", String::from_utf8_lossy(suffix))
-        }
-        _ => String::from_utf8_lossy(path).into_owned(),
-    };
-    paths.into_iter().map(|path| WantedFile { name: file_name(path), path: path.to_vec() }).collect()
-}
-
-/// The result of reading the sidecar files that the rules ask for.
-pub(crate) struct SidecarResults {
-    pub(crate) findings: Vec<Finding>,
-    /// The member paths by which the rules know the files.
-    pub(crate) paths: HashSet<Vec<u8>>,
-    /// Whether there is a write-ahead log whose changes could not be read.
-    pub(crate) has_unread_log: bool,
-}
-
-/// Passes the sidecar files of `archive` to the rules, as if they were members. `is_complete` says whether the
-/// archive was read to its end.
-pub(crate) fn add_members(
-    evaluator: &mut RuleEvaluator,
-    content_check: &mut ContentCheck<'_>,
-    archive: &ArchivePath,
-    is_complete: bool,
-    options: &VerifyOptions,
-) -> io::Result<SidecarResults> {
-    let mut findings = Vec::new();
-    let mut paths = HashSet::new();
-    let mut has_unread_log = false;
-    for WantedFile { name, path } in wanted_files(evaluator, archive, is_complete) {
-        let Some(file) = archive.with_file_name(&name) else { continue };
-        if !file.exists() || !file.can_be_read_again() {
-            continue;
-        }
-        let size = file.bytes().unwrap_or_default();
-        let mut content = file.reader()?;
-
-        evaluator.sidecar_entry(&Entry { size, stored_size: size, ..Entry::new(&path, EntryKind::File) });
-        let requests = evaluator.take_probe_requests();
-        let limits = &options.read.limits;
-        let mut probes = Vec::new();
-        for request in &requests {
-            let spec = request.spec();
-            let input = ProbeInput { path: &path, size, settings: &spec.settings, limits, restore_time: None };
-            probes.push((spec.kind.start)(&input));
-        }
-        // The probe of a rule reads a log together with its database. Any other file is checked like a member.
-        let log = LOGS.iter().find(|(suffix, ..)| name.ends_with(suffix));
-        let has_sqlite_probe =
-            requests.iter().any(|request| fully_checked_file(request.spec().kind) == Some(SingleFile::Sqlite));
-        let is_probed_log = log.is_some() && has_sqlite_probe;
-        if !is_probed_log && options.judged_content.matches(&path) {
-            content_check.begin(&path, size);
-        }
-
-        content_check.begin_probes(&path, size, &requests);
-
-        let mut buffer = vec![0; CHUNK_BYTES];
-        loop {
-            let count = content.read(&mut buffer)?;
-            let bytes = buffer.get(..count).unwrap_or_default();
-            if bytes.is_empty() {
-                break;
-            }
-            for probe in &mut probes {
-                probe.update(bytes);
-            }
-            content_check.data(bytes);
-        }
-
-        if let Some(content) = content_check.end(true).and_then(|result| result.content) {
-            evaluator.add_content_result(&path, 0, evaluator.claims(), content);
-        }
-        let mut results: Vec<_> = requests.into_iter().zip(probes.into_iter().map(|probe| probe.finish())).collect();
-        content_check.end_probes(&mut results);
-        for (request, result) in results {
-            let result = Arc::new(result);
-            let has_changes = result.evidence.iter().any(|evidence| matches!(evidence, Evidence::DatabasePart(_)));
-            let is_non_empty_log = size > 0 && name.ends_with("-wal");
-            has_unread_log |= is_non_empty_log && !has_changes;
-            if has_changes && let Some((_, code, message)) = log {
-                findings.push(Finding::new(code, Location::whole(), *message));
-            }
-            evaluator.add_probe_result(&request, &path, 0, &result);
-        }
-        paths.insert(path);
-    }
-    Ok(SidecarResults { findings, paths, has_unread_log })
 }

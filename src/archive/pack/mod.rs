@@ -44,7 +44,6 @@ use crate::tar::Region;
 use crate::tar::write::write_sparse_header;
 use attributes::AttributeReader;
 use output::{CopyError, Output};
-use owners::OwnerNames;
 
 pub use database::DatabaseLimits;
 pub use database::{DatabaseFile, DatabaseSnapshot, SIDECARS as SQLITE_SIDECARS, is_sqlite_file};
@@ -52,6 +51,7 @@ pub use disk::{DiskDirectory, DiskFile, FileStatus};
 pub use error::{ChangedFile, FileChange, PackError, SkipReason, SkippedFile};
 pub use estimate::estimate_size;
 pub(crate) use owners::OwnerIds;
+pub use owners::OwnerNames;
 pub use tar_writer::TarWriter;
 
 /// Selects paths in an archive.

@@ -5,25 +5,25 @@ use std::collections::HashMap;
 /// Maps user and group IDs to names. Other name services, such as LDAP, are not queried, because the archive always has
 /// the numeric IDs.
 #[derive(Debug, Default)]
-pub(super) struct OwnerNames {
+pub struct OwnerNames {
     users: HashMap<u32, Vec<u8>>,
     groups: HashMap<u32, Vec<u8>>,
 }
 
 impl OwnerNames {
     /// Reads the names of this system. The result is empty if the files cannot be read, as in some containers.
-    pub(super) fn read() -> Self {
+    pub fn read() -> Self {
         let read = |path: &str| parse(&std::fs::read(path).unwrap_or_default());
         Self { users: read("/etc/passwd"), groups: read("/etc/group") }
     }
 
     /// Returns the name of a user, or an empty name if the ID is unknown.
-    pub(super) fn user(&self, id: u32) -> &[u8] {
+    pub fn user(&self, id: u32) -> &[u8] {
         self.users.get(&id).map(Vec::as_slice).unwrap_or_default()
     }
 
     /// Returns the name of a group, or an empty name if the ID is unknown.
-    pub(super) fn group(&self, id: u32) -> &[u8] {
+    pub fn group(&self, id: u32) -> &[u8] {
         self.groups.get(&id).map(Vec::as_slice).unwrap_or_default()
     }
 }

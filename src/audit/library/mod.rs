@@ -10,7 +10,7 @@ use std::time::Instant;
 
 use veritar_core::SecretProvider;
 use veritar_io::ArchivePath;
-use veritar_verify::{Archive, Error, Exclusions, FoundArchives, SurveyRequest, verify_with_facts};
+use veritar_verify::{Archive, Error, Exclusions, FolderChecksums, FoundArchives, SurveyRequest, verify_with_facts};
 
 use crate::collection::{AuditSources, BackupCollection};
 use crate::verification::{record_attempt, survey_for_steps};
@@ -62,7 +62,8 @@ fn audit_locations(
     let found = FoundArchives::new(Exclusions::default(), &verifying.rules).checking_all_layers().at(named);
     let mut collection = BackupCollection::new(named, found, auditing);
     let held_lists = collection.held_lists();
-    let checksums = Arc::default();
+    let checksums = Arc::<FolderChecksums>::default();
+    checksums.search_up_to(named);
 
     for (position, path) in collection.found().paths.clone().iter().enumerate() {
         let survey = SurveyRequest { profile: Some(Vec::new()), ..survey_for_steps() };

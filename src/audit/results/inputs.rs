@@ -8,10 +8,11 @@ use std::path::PathBuf;
 use std::sync::Arc;
 
 use blake3::Hasher;
-use veritar_history::{SeriesTable, SeriesTables};
+use veritar_history::{RequestedFiles, SeriesTable, SeriesTables};
 use veritar_io::{ArchivePath, file_version, hash_file_times, hash_file_times_if_exists};
 use veritar_verify::{
-    FolderChecksums, HashAlgorithms, ReadOptions, RuleSelection, VerifyOptions, records_in_shared_lists, sidecar_paths,
+    FolderChecksums, HashAlgorithms, ReadOptions, RuleSelection, VerifyOptions, records_in_shared_lists,
+    requested_files_version, sidecar_paths,
 };
 
 use super::{Results, encoding};
@@ -114,6 +115,11 @@ pub(super) fn version(archive: &ArchivePath, checksums: &FolderChecksums) -> io:
     Ok(hasher.finalize().to_string())
 }
 
+/// Whether the patterns of the rules still find the same `files` next to `archive`.
+pub(super) fn are_unchanged(files: &RequestedFiles, archive: &ArchivePath) -> bool {
+    requested_files_version(archive, &files.patterns).is_ok_and(|version| version == files.version)
+}
+
 /// Returns a digest of everything besides the archive that a verdict depends on.
 ///
 /// Secrets contribute only the names and times of their files, because a digest of a passphrase would help to guess it.
@@ -135,6 +141,10 @@ pub(super) fn settings(options: &VerifyOptions, reading: &ReadSettings<'_>) -> S
     add_all("rules", &rule_sets.iter().flat_map(|rules| rules.texts()).map(str::as_bytes).collect::<Vec<_>>());
     for added in rule_sets.iter().filter(|rules| rules.is_addition()) {
         add_all("added rules", &[added.id().as_bytes()]);
+    }
+    // The results of earlier builds lack what these rules need.
+    if rule_sets.iter().any(|rules| rules.limits_size_ratio() || rules.has_own_sidecar_rule()) {
+        add_all("sizes and sidecar files", &[]);
     }
     add_all("options", &encoding::verify_options(options).iter().map(String::as_bytes).collect::<Vec<_>>());
     add_all("certificates", &options.read.trust.certificates.iter().map(Vec::as_slice).collect::<Vec<_>>());

@@ -38,7 +38,7 @@ use jiff::{SignedDuration, Timestamp};
 use serde::{Deserialize, Serialize};
 use veritar_core::hex;
 use veritar_history::document::{ArchiveRecord, Overall, Unverified};
-use veritar_history::{SeriesTables, VerifiedSets};
+use veritar_history::{RequestedFiles, SeriesTables, VerifiedSets};
 use veritar_io::{ArchivePath, map_in_parallel};
 use veritar_verify::{FolderChecksums, VerifyOptions};
 
@@ -145,6 +145,9 @@ struct ResultEntry {
     /// The intact sets in a directory of duplicity.
     #[serde(default, skip_serializing_if = "VerifiedSets::is_empty")]
     verified_sets: VerifiedSets,
+    /// The sidecar files that the report depends on because of the rules.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    requested_files: Option<RequestedFiles>,
 }
 
 /// The state of the stored entry for an archive.
@@ -287,6 +290,7 @@ impl Results {
             is_reported: false,
             intact,
             verified_sets,
+            requested_files: None,
         };
         self.claim(archive, entry, has_no_entry)
     }
@@ -333,6 +337,7 @@ impl Results {
                     entry.intact = IntactFile::compare(entry.intact.take(), report, stamp).map(|file| file.at(archive));
                 }
                 entry.time = Timestamp::now();
+                entry.requested_files = report.facts().requested_files.clone();
                 entry.verified_sets = reuse::sets_to_keep(report);
                 let report = without_secret_names(report.clone());
                 entry.has_history = self.add_to_history(archive, &report);
@@ -447,6 +452,8 @@ impl Results {
             "it has changed since it was verified, at least in its times or sidecar files"
         } else if entry.settings != self.settings_for(archive) {
             "it was verified with other options, rules or secrets, or by another version of veritar"
+        } else if entry.requested_files.as_ref().is_some_and(|files| !inputs::are_unchanged(files, archive)) {
+            "a file that the rules require next to it has changed"
         } else if entry.age() > MAX_AGE {
             "its result is older than a week"
         } else {

@@ -34,6 +34,7 @@ use std::time::{Duration, Instant};
 use tracing::debug;
 use veritar_core::{SecretProvider, code, escaped_path};
 use veritar_history::document::{Receipt, RunCode, RunFinding, VerifiedBytes, named_series};
+use veritar_io::ArchivePath;
 use veritar_verify::{ParityLayout, Verdict, Verification};
 
 use crate::context::BackupContext;
@@ -282,6 +283,7 @@ fn run(
     let created = result.receipt.created;
     let stream_options = StreamOptions {
         name: &name,
+        destination: ArchivePath::from_report_source(&options.target.path().join(&name).to_string_lossy()),
         created,
         named_paths,
         skips_layers_by_default: result.receipt.product == "images",

@@ -20,7 +20,7 @@ use veritar_archive::{FileName, PackError};
 use veritar_core::SecretProvider;
 use veritar_history::document::VerifiedBytes;
 use veritar_io::process::CommandFailure;
-use veritar_io::{BufferedSource, ChunkSender, chunk_channel};
+use veritar_io::{ArchivePath, BufferedSource, ChunkSender, chunk_channel};
 use veritar_verify::{Archive, BackupSurvey, Request, SurveyRequest, Verification, VerifyOptions, verify_with_facts};
 
 use crate::encrypt::{ArchiveEncoder, ArchiveEncoding, EncryptError};
@@ -35,6 +35,7 @@ const MAX_QUEUED_CHUNKS: usize = 256;
 /// The options for encoding and verifying one archive.
 pub(super) struct StreamOptions<'a> {
     pub(super) name: &'a str,
+    pub(super) destination: ArchivePath,
     /// The start time of the backup, as its receipt will state it.
     pub(super) created: jiff::Timestamp,
     /// The paths in the archive that the user has named.
@@ -74,6 +75,7 @@ pub(super) fn stream(
         survey: SurveyRequest { backup: Some(options.survey), ..SurveyRequest::default() },
         named_paths: options.named_paths.to_vec(),
         backup_time: Some(options.created.as_second()),
+        destination: Some(options.destination.clone()),
         skips_layers_by_default: options.skips_layers_by_default,
         ..Request::default()
     };

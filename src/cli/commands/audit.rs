@@ -253,7 +253,9 @@ fn open_results(
 ) -> Result<Results, CliError> {
     let inside = options::inside(&args.reading);
     let settings = read_settings(&args.reading.keys, &inside, &args.search.exclude);
-    Ok(Results::open(destination, role, verifying, &settings)?.expecting(&args.items.choices().watched, tables))
+    let results = Results::open(destination, role, verifying, &settings)?;
+    results.checksums().search_up_to(&args.paths);
+    Ok(results.expecting(&args.items.choices().watched, tables))
 }
 
 fn prepare_run(
@@ -276,7 +278,7 @@ fn prepare_run(
         Some(_) => HeldLists::default(),
         None => collection.held_lists(),
     };
-    Ok(Arc::new(run.comparing_files(args.items.choices().watched, held_lists)))
+    Ok(Arc::new(run.below(&args.paths).comparing_files(args.items.choices().watched, held_lists)))
 }
 
 /// Obtains a record for each archive, by verifying it or from stored results.

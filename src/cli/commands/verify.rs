@@ -15,7 +15,7 @@ use veritar_history::document::Overall;
 use veritar_history::{Baseline, ItemChoices, Loss, Sighting, short_name, stable_path};
 use veritar_io::ArchivePath;
 use veritar_report::ArchiveReport;
-use veritar_verify::{Error, FoundArchives, Verdict, Verification, VerifyOptions};
+use veritar_verify::{Error, FolderChecksums, FoundArchives, Verdict, Verification, VerifyOptions};
 use veritar_verify::{HashAlgorithms, RequiredPattern, SurveyRequest, UnusedRuleFiles};
 
 use crate::cli::args::archive_path::path_parser;
@@ -273,7 +273,15 @@ pub(crate) fn run(args: &Verify, typed: &[OsString], given: &TypedOptions) -> Re
     let signals = if is_single { None } else { Some(Signals::register_for_reading()?) };
 
     search::report_excluded(&found, &args.reading.effort);
-    let mut expectations = SeriesExpectations::new(args.max_age, &mut found.paths, &grouping);
+    let choices = args.items.choices();
+    let has_size_rule = options.rules.iter().any(|rules| rules.limits_size_ratio());
+    let compares_sizes = has_size_rule && !is_single && args.previous.is_none();
+    if compares_sizes {
+        // The profile shows which archives are increments.
+        survey.profile.get_or_insert_default();
+    }
+    let size_choices = compares_sizes.then(|| choices.clone());
+    let mut expectations = SeriesExpectations::new(args.max_age, size_choices, &mut found.paths, &grouping);
     let exclusions = Arc::clone(found.exclusions());
     let mut log = RunLog::new(reports, &args.reading.effort, args.verbose, is_single)
         .with_severities_of(&options)
@@ -292,12 +300,13 @@ pub(crate) fn run(args: &Verify, typed: &[OsString], given: &TypedOptions) -> Re
     let inside = options::inside(&args.reading);
     let archives = std::mem::take(&mut found.paths);
     let secrets = SharedSecrets::new(secrets);
-    let checksums = Arc::default();
+    let checksums = Arc::<FolderChecksums>::default();
+    checksums.search_up_to(&args.archives);
     let batch =
         Batch { archives, records, checksums, exclusions, inside, options: options.clone(), survey, stated, secrets };
-    let choices = args.items.choices();
     let baseline = args.previous.as_deref().zip(previous).map(|(path, previous)| baseline_of(path, previous, &batch));
     match baseline {
+        None if compares_sizes => given.warn_of_no_effect(&["watch-item"], "without --previous"),
         None => given.warn_of_no_effect(&["watch-item", "accept-loss"], "without --previous"),
         Some(Ok(None)) => {
             given.warn_of_no_effect(&["previous"], "beyond the size, because that file is damaged or lists no content");
@@ -357,6 +366,18 @@ pub(crate) fn run(args: &Verify, typed: &[OsString], given: &TypedOptions) -> Re
     search::report_other_files(&found, &args.reading.effort, args.verbose);
     log.set_unchecked(found.other_files);
 
+    let lacks_predecessor = if is_single {
+        has_size_rule && args.previous.is_none()
+    } else {
+        expectations.is_some_and(|all| all.uncompared > 0)
+    };
+    if lacks_predecessor && !args.reading.effort.quiet {
+        output::print_note(if is_single {
+            "min-size-ratio was not applied; name the previous backup with --previous, or verify their directory"
+        } else {
+            "min-size-ratio was not applied to a series whose newest full backup has no predecessor in the same format"
+        });
+    }
     for warning in unused_rules.warnings() {
         output::print_warning(&warning);
     }

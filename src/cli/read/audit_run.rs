@@ -87,6 +87,12 @@ impl AuditRun {
         Ok(Self { batch, results: results.cloned(), overview, held_lists: HeldLists::default() })
     }
 
+    /// Also uses the checksum lists in the directories above an archive, up to the `named` ones.
+    pub(crate) fn below(self, named: &[ArchivePath]) -> Self {
+        self.batch.checksums.search_up_to(named);
+        self
+    }
+
     /// Also collects what is needed to compare single files. `held_lists` take the place of a catalog.
     pub(crate) fn comparing_files(mut self, watched: Vec<String>, held_lists: HeldLists) -> Self {
         self.batch.survey.profile = Some(watched);

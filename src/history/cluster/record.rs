@@ -113,9 +113,16 @@ impl AuditedArchive for ArchiveRecord {
     }
 }
 
-/// Returns the finding that an archive lacks its end marker or has data after it. That is only a warning until a rule
-/// set applies, but the archive may be truncated after a member.
+/// Returns the finding that an archive lacks its end marker or has data after it, unless the user has accepted that.
+/// The archive may be truncated after a member.
 pub fn irregular_end(record: &ArchiveRecord) -> Option<&Finding> {
+    if record
+        .findings
+        .iter()
+        .any(|finding| finding.code == code::RULE_TAR_POLICY.id && finding.severity < Severity::Error)
+    {
+        return None;
+    }
     let codes = [code::TAR_END_MISSING.id, code::TAR_TRAILING.id, code::CPIO_TRAILING.id];
     record.findings.iter().find(|finding| finding.severity > Severity::Info && codes.contains(&&*finding.code))
 }

@@ -454,6 +454,9 @@ pub struct ReceiptSummary {
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(with = "Option<String>")]
     pub accepted_shrinkage: Option<Timestamp>,
+    /// Whether the user has let the backup pass although it missed the `min-size-ratio` of its rules.
+    #[serde(rename = "accepted_size_ratio", default, skip_serializing_if = "std::ops::Not::not")]
+    pub has_accepted_size_ratio: bool,
     /// Whether its files suggest an increment, although its command does not.
     #[serde(skip)]
     pub looks_incremental: bool,

@@ -9,7 +9,7 @@ use std::collections::BTreeMap;
 use jiff::Timestamp;
 use schemars::JsonSchema;
 use serde::{Deserialize, Deserializer, Serialize};
-use veritar_core::code::Severity;
+use veritar_core::code::{self, Severity};
 
 use super::{
     ArchiveRecord, ChainPosition, Job, KeptArchive, Overall, ReceiptSummary, Report, Rule, RunFinding, Scope, Tool,
@@ -323,7 +323,10 @@ impl Receipt {
                 let databases = std::mem::take(&mut archive.databases);
                 let ArchiveRecord { bytes, accounts, .. } = *archive;
                 let rules = archive.rules.drain(..).map(|Rule { id, .. }| Rule { id, ..Rule::default() }).collect();
-                *archive = ArchiveRecord { bytes, accounts, databases, facts, rules, ..ArchiveRecord::default() };
+                let findings =
+                    archive.findings.extract_if(.., |finding| finding.code == code::RULE_SHRUNK.id).collect();
+                *archive =
+                    ArchiveRecord { bytes, accounts, databases, facts, rules, findings, ..ArchiveRecord::default() };
             }
         }
         self
@@ -486,6 +489,7 @@ impl From<Receipt> for ReceiptSummary {
         let facts = receipt.origin();
         let (shrank_to, shrank_from) = receipt.shrinkage().unzip();
         let accepted_shrinkage = receipt.accepted_shrinkage;
+        let has_accepted_size_ratio = receipt.has_accepted_size_ratio();
         let looks_incremental = receipt.looks_incremental();
         let has_unchecked_writer = receipt.has_unchecked_writer();
         let data_findings = receipt.data_findings();
@@ -503,6 +507,7 @@ impl From<Receipt> for ReceiptSummary {
             shrank_from,
             shrank_to,
             accepted_shrinkage,
+            has_accepted_size_ratio,
             looks_incremental,
             baseline: baseline.map(Box::new),
             job: None,

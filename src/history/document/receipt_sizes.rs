@@ -1,6 +1,6 @@
 //! Carries the sizes of the earlier backups of a series from receipt to receipt.
 
-use veritar_core::human_bytes;
+use veritar_core::{code, human_bytes};
 
 use super::{Receipt, RunFinding, VerifiedBytes};
 use crate::baseline::{AcceptedLoss, ItemChoices};
@@ -103,6 +103,14 @@ impl Receipt {
             AcceptedLoss::exact("", since, &self.family).option()
         );
         self.add_warning(RunFinding::retention(format!("size since {since}"), message));
+    }
+
+    /// Whether the backup has missed a `min-size-ratio`, and the user has lowered the severity of that for this run.
+    pub fn has_accepted_size_ratio(&self) -> bool {
+        let Some(report) = self.archive_report() else { return false };
+        let missed = report.findings.iter().filter(|finding| finding.code == code::RULE_SHRUNK.id);
+        let severity = missed.map(|finding| finding.severity).max();
+        severity.is_some_and(|severity| report.facts().size_rules.iter().any(|rule| severity < rule.severity))
     }
 
     /// Returns the verified size of the `previous` archive, for the rule `min-size-ratio`. Returns `None` if that

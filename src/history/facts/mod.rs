@@ -75,6 +75,12 @@ pub struct Facts {
     /// The `max-age` of each rule set that has one. An audit applies it when it reads the record.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub age_rules: Vec<AgeRule>,
+    /// The `min-size-ratio` of each rule set that has one. An audit applies it to the newest full backup of a series.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub size_rules: Vec<SizeRule>,
+    /// The sidecar files that the rules have asked for. Only a stored result keeps them.
+    #[serde(skip)]
+    pub requested_files: Option<RequestedFiles>,
     /// Whether the archive had only the vendor's check, in place of the rules of its product.
     #[serde(rename = "only_vendor_check", skip_serializing_if = "std::ops::Not::not")]
     pub has_only_vendor_check: bool,
@@ -126,6 +132,26 @@ pub struct AgeRule {
     pub max_seconds: i64,
     /// The severity of a greater age.
     pub severity: veritar_core::code::Severity,
+}
+
+/// The `min-size-ratio` of a rule set.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+pub struct SizeRule {
+    /// The identifier of the rule set.
+    pub set: String,
+    /// The least size of the archive, in millionths of the size of the previous one.
+    pub per_million: u32,
+    /// The severity of a smaller size.
+    pub severity: veritar_core::code::Severity,
+}
+
+/// The sidecar files that the rules ask for.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub struct RequestedFiles {
+    /// The patterns of their names.
+    pub patterns: Vec<String>,
+    /// A digest of the names, sizes and times of the files that the patterns have found.
+    pub version: String,
 }
 
 /// The Swarm configs with the settings of Interlock have this name, and a number after it.

@@ -221,6 +221,27 @@ impl ArchivePath {
         }
     }
 
+    /// Returns the directory of this file as if it were a file too, so that [`Self::with_file_name`] leads to the files
+    /// one level up.
+    pub fn directory_as_file(&self) -> Option<Self> {
+        match self {
+            Self::StandardInput => None,
+            Self::File(path) => Some(Self::File(path.parent()?.to_owned())),
+            Self::Object(object) => Some(Self::Object(object.directory_as_file()?)),
+        }
+    }
+
+    /// Returns the number of names in the path from `directory` to this file, if it is below that directory.
+    pub fn depth_below(&self, directory: &Self) -> Option<usize> {
+        match (self, directory) {
+            (Self::File(path), Self::File(directory)) => Some(path.strip_prefix(directory).ok()?.components().count()),
+            (Self::Object(object), Self::Object(directory)) => {
+                Some(object.url.below(&directory.url)?.trim_start_matches('/').split('/').count())
+            }
+            _ => None,
+        }
+    }
+
     /// Appends `suffix` to the file name. Returns `None` in the same cases as [`Self::with_file_name`].
     pub fn with_suffix(&self, suffix: &str) -> Option<Self> {
         if let Self::File(path) = self {

@@ -141,6 +141,10 @@ impl StoredObject {
         Some(Self { url, info, listing: self.listing.clone() })
     }
 
+    pub(super) fn directory_as_file(&self) -> Option<Self> {
+        Some(Self { url: self.url.directory_as_file()?, info: None, listing: self.listing.clone() })
+    }
+
     /// Returns the metadata, or `None` if the object does not exist. The store is asked only if neither metadata nor a
     /// listing is cached.
     pub fn find(&self) -> Option<ObjectInfo> {

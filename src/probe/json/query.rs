@@ -14,6 +14,8 @@ pub(super) enum Purpose {
     Object,
     /// The value must exist. `index` tells it from the other required values.
     Required { index: usize, pointer: String, may_be_empty: bool },
+    /// The value must exist, and have the text `expected`. `index` tells it from the other required values.
+    Equals { index: usize, pointer: String, expected: String },
     /// The value is reported as the fact with this name.
     Fact(String),
     /// The value is a URL, whose scheme is reported as the fact with this name.
@@ -48,7 +50,9 @@ impl Purpose {
     pub(super) fn describe(&self) -> String {
         match self {
             Self::Object => "an object with members".to_owned(),
-            Self::Required { pointer, .. } => format!("a value at {}", escaped_short(pointer.as_bytes())),
+            Self::Required { pointer, .. } | Self::Equals { pointer, .. } => {
+                format!("a value at {}", escaped_short(pointer.as_bytes()))
+            }
             Self::Fact(name) | Self::Scheme(name) => format!("a value for the fact {}", escaped_short(name.as_bytes())),
             Self::Defines { .. } => "a name for `defines`".to_owned(),
             Self::Unique { .. } => "a value for `unique`".to_owned(),
@@ -83,6 +87,13 @@ impl Query {
                 let index = query.purposes.len();
                 query.add(parse_single(text)?, Purpose::Required { index, pointer: text.clone(), may_be_empty });
             }
+        }
+        for text in values("equals") {
+            let (pointer, expected) =
+                text.split_once('=').ok_or_else(|| format!("{text:?} does not have the form POINTER=VALUE"))?;
+            let index = query.purposes.len();
+            let purpose = Purpose::Equals { index, pointer: pointer.to_owned(), expected: expected.to_owned() };
+            query.add(JsonPointer::parse(pointer)?, purpose);
         }
         if has_word(settings, "object", "required")? {
             query.add(JsonPointer::parse("")?, Purpose::Object);

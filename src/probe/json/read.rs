@@ -30,6 +30,16 @@ pub(crate) enum JsonValue<'a> {
 }
 
 impl JsonValue<'_> {
+    /// Whether this is a scalar that is written as `text`, apart from the quotes of a string.
+    pub(crate) fn has_text(&self, text: &str) -> bool {
+        match self {
+            Self::String(own) | Self::Number(own) => *own == text,
+            Self::Bool(own) => text.parse() == Ok(*own),
+            Self::Null => text == "null",
+            Self::Array(_) | Self::Object(_) => false,
+        }
+    }
+
     /// Whether it is null or false, or has no characters, elements or members.
     pub(crate) fn is_empty(&self) -> bool {
         matches!(self, Self::Null | Self::Bool(false) | Self::String("") | Self::Array(0) | Self::Object(0))

@@ -101,9 +101,10 @@ impl Checker<'_> {
         table.finish();
     }
 
-    /// Makes a missing end marker and trailing data errors, as they are with `--rules none`.
+    /// Makes a missing end marker an error, as it is with `--rules none`. In a user's file, so is trailing data.
     pub(super) fn require_intact_end(&mut self) {
-        for key in ["end-marker", "trailing-data"] {
+        let keys: &[&str] = if self.has_built_in_id() { &["end-marker"] } else { &["end-marker", "trailing-data"] };
+        for key in keys {
             let policy = FindingOverrides { severity: Some(Severity::Error), ..FindingOverrides::default() };
             self.set.archive.policies.insert(key, Some(policy));
         }
@@ -138,6 +139,7 @@ impl Checker<'_> {
             let Some((word, overrides)) = self.policy(archive, key) else { continue };
             if let Some(severity) = self.word(&word, "policy", policy_words(key).iter().copied()) {
                 let policy = severity.map(|severity| FindingOverrides { severity: Some(severity), ..overrides });
+                self.has_archive_rule |= policy.is_some();
                 self.set.archive.policies.insert(key, policy);
             }
             // An inherited `[severity]` setting would override the new policy, so it is removed. The file's own

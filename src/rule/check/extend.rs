@@ -88,15 +88,17 @@ impl Checker<'_> {
 
         let is_requirement =
             |kind: &RuleKind| matches!(kind, RuleKind::Entry(_) | RuleKind::Forbidden(_) | RuleKind::Sequence(_));
+        let archive = &self.set.archive;
+        let has_limit = archive.min_entries.is_some() || archive.max_age.is_some() || archive.min_size_ratio.is_some();
         let has_rules =
-            self.set.rules.iter().any(|rule| is_requirement(&rule.kind)) || self.set.archive.min_entries.is_some();
+            self.set.rules.iter().any(|rule| is_requirement(&rule.kind)) || has_limit || self.has_archive_rule;
         // A rule set with `declines` only says that it cannot check the layout, so it needs no rules. If the base could
         // not be read, its rules are unknown, and a complaint about missing rules could be wrong.
         let needs_rules = self.set.declines.is_none() && !self.is_base_invalid;
         if needs_rules && !has_rules {
             self.problems.missing(
                 0..0,
-                "the rule file checks nothing; add [[entry]], [[forbidden]], [[group]] or archive.entries",
+                "the rule file checks nothing; add [[entry]], [[forbidden]], [[group]] or a requirement in [archive]",
             );
         }
         if !self.problems.is_empty() {

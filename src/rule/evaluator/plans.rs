@@ -215,7 +215,7 @@ impl RuleEvaluator {
             let is_only_counted =
                 !rule.is_own && !is_ignored(&rule.kind, entry) && violation(&rule.kind, entry).is_none();
             match rule.kind.entry() {
-                Some(entry_rule) if is_only_counted => {
+                Some(entry_rule) if is_only_counted && !entry_rule.checks_ownership() => {
                     let root = self.roots[matched.set].as_mut()?.at(matches.root(matched), set, &self.limits)?;
                     plan.claims.extend(Claim::for_match(set, matched, root));
                     plan.count_for(ProbedRule { set: matched.set, root, rule: index, is_own: false }, &entry_rule.size);

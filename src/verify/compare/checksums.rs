@@ -22,6 +22,8 @@ pub enum ChecksumScope {
     /// A directory-wide list whose names begin with an earlier name of its directory. For example, `new/SHA256SUMS`
     /// lists `old/a.tar`. This [common directory](ChecksumList::common_directory) is ignored.
     RenamedDirectory,
+    /// A list in a directory above that of the archive. Only a line with its whole path applies.
+    DirectoryAbove,
     /// A file such as `NAME.sha256`. If it has a single digest, the file name next to that digest is ignored, because
     /// the archive may have been renamed.
     Archive,
@@ -208,6 +210,10 @@ impl ChecksumList {
         let select = |is_selected: &dyn Fn(&Line) -> bool| -> Vec<&Line> {
             with_name.iter().filter(|line| is_selected(line)).copied().collect()
         };
+
+        if scope == ChecksumScope::DirectoryAbove {
+            return select(&|line| matches!(line.path(), (path, false) if paths.contains(&path)));
+        }
 
         let mut lines = select(&|line| line.is_about(paths));
         if lines.is_empty() {

@@ -149,7 +149,8 @@ impl Record {
     /// standard input, all lines apply.
     #[doc(hidden)]
     pub fn from_checksums(origin: &str, list: &ChecksumList, paths: &[PathBuf], scope: ChecksumScope) -> Self {
-        let is_directory_wide = matches!(scope, ChecksumScope::Directory | ChecksumScope::RenamedDirectory);
+        let is_directory_wide =
+            matches!(scope, ChecksumScope::Directory | ChecksumScope::RenamedDirectory | ChecksumScope::DirectoryAbove);
         Self {
             is_required: scope == ChecksumScope::Given,
             is_directory_wide,
@@ -259,6 +260,14 @@ impl Record {
     #[doc(hidden)]
     pub fn may_be_outdated(&self) -> bool {
         self.is_directory_wide
+    }
+
+    /// Returns a warning that the archive matches the list `other`, but not this one. There is none if the archive is
+    /// newer than this list, which then describes an earlier file.
+    pub(crate) fn disagreement_with(&self, other: &Self) -> Option<Finding> {
+        let message =
+            format!("the file matches {}, but not {}; find out which list is right", other.origin, self.origin);
+        (!self.is_older).then(|| file_finding(&code::SOURCE_DIFFERS, message))
     }
 
     /// Compares the record with the archive file. `signatures` are the results for [`Self::signatures`].

@@ -437,6 +437,11 @@ impl ArchiveReader {
         if let ContentKind::File(file) = self.kind { Some(file) } else { None }
     }
 
+    /// Whether each member has the number of its owner.
+    pub(crate) fn stores_owners(&self) -> bool {
+        matches!(self.kind, ContentKind::Tar | ContentKind::Cpio) && !self.is_directory()
+    }
+
     pub(crate) fn has_unknown_content(&self) -> bool {
         self.unknown_content.is_some()
     }

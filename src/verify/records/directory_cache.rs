@@ -18,7 +18,7 @@ use crate::records::names::{RECORD_BYTES, UnusualNames};
 
 /// A list in an object store is read again after this time, because only a request could tell whether it has changed.
 /// For an archive that was replaced in the meantime, the list is always read again.
-const MAX_AGE: Duration = Duration::from_mins(1);
+pub(super) const MAX_AGE: Duration = Duration::from_mins(1);
 
 /// The maximum number of cached lists. Few are needed, because archives are verified directory by directory.
 const MAX_LISTS: usize = 64;
@@ -32,6 +32,7 @@ pub struct FolderChecksums {
     free_lists: Mutex<KnownLists>,
     par2: super::par2_files::Par2Directories,
     siblings: Mutex<Option<Siblings>>,
+    pub(super) above: super::lists_above::ListsAbove,
 }
 
 /// The listing of a directory in an object store, in which the user named only single objects.
@@ -81,6 +82,12 @@ struct CachedList {
 pub(super) type DatedList = (Option<SystemTime>, Arc<ChecksumList>);
 
 impl FolderChecksums {
+    /// Also uses the lists in the directories above an archive, up to the `named` ones. Only the first call counts.
+    #[doc(hidden)]
+    pub fn search_up_to(&self, named: &[ArchivePath]) {
+        self.above.named.get_or_init(|| named.iter().filter(|path| path.is_directory()).cloned().collect());
+    }
+
     /// Returns the PAR2 files in the directory of `file`.
     pub(crate) fn par2_files(&self, file: &ArchivePath) -> io::Result<Arc<super::Par2Files>> {
         self.par2.in_directory_of(file)

@@ -6,6 +6,7 @@
 
 mod directory_cache;
 mod free_lists;
+mod lists_above;
 mod names;
 mod par2_files;
 
@@ -215,9 +216,7 @@ fn read_files(
             }
             kind => read_record(path, *kind, &paths, certificates),
         };
-        let (modified, record) = record?;
-        let is_older = matches!((modified, archive.modified()), (Some(file), Some(archive)) if file < archive);
-        Some(record.older_than_archive(is_older))
+        record.map(|record| dated(record, archive))
     };
     let mut records: Vec<Record> = if archive.file().is_some() || found.len() < 2 {
         found.iter().filter_map(read).collect()
@@ -226,8 +225,34 @@ fn read_files(
         map_in_parallel(&found, found.len(), read).into_iter().flatten().collect()
     };
 
+    if let Some(lists) = lists.filter(|_| is_wanted(RecordKind::Checksums(ChecksumScope::Directory))) {
+        for (list, relative) in lists.above.of(archive) {
+            let spellings = [std::slice::from_ref(&relative), &paths].concat();
+            records.extend(read_list_above(&list, &spellings, lists).map(|record| dated(record, archive)));
+        }
+    }
+
     remove_needless_algorithms(&mut records);
     records
+}
+
+/// Notes in a record whether its file is older than `archive`.
+fn dated((modified, record): DatedRecord, archive: &ArchivePath) -> Record {
+    let is_older = matches!((modified, archive.modified()), (Some(file), Some(archive)) if file < archive);
+    record.older_than_archive(is_older)
+}
+
+/// Looks up the archive, whose whole path is one of `paths`, in a list in a directory above it.
+fn read_list_above(path: &ArchivePath, paths: &[PathBuf], lists: &FolderChecksums) -> Option<DatedRecord> {
+    let origin = path.name();
+    match lists.read(path) {
+        Ok(found) => {
+            let (modified, list) = found?;
+            let record = Record::from_checksums(&origin, &list, paths, ChecksumScope::DirectoryAbove);
+            record.has_digest().then_some((modified, record))
+        }
+        Err(error) => Some((None, Record::unreadable(&origin, error.to_string()))),
+    }
 }
 
 /// Adds the paths that a rotated archive had when its checksum was written.

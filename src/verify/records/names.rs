@@ -126,7 +126,7 @@ pub(super) struct UnusualNames {
     /// The files for single archives. The key is the name of the archive, or the part of it before a dot.
     by_archive: BTreeMap<String, Vec<(String, ChecksumScope)>>,
     /// The lists that may cover any archive in the directory.
-    directory_lists: Vec<String>,
+    pub(super) directory_lists: Vec<String>,
     /// The freely named lists, if there are too many to compare each archive with all of them.
     pub(super) free_lists: Vec<String>,
 }

@@ -3,7 +3,7 @@
 use bytes::Bytes;
 use veritar_core::{Entry, EntryKind, Finding, OtherTimes, UNKNOWN_SIZE, clipped_path, normalized, to_u64};
 use veritar_io::touch_pages;
-use veritar_probe::{DigestScope, ProbeInput};
+use veritar_probe::{DigestScope, Evidence, ProbeInput};
 use veritar_rule::ProbeRequest;
 
 use super::Verifier;
@@ -281,6 +281,9 @@ impl Verifier<'_> {
         verified.facts.census.add_row(path, results.iter().map(|(_, result)| result));
         for (_, result) in &results {
             self.evaluator.files().note_lists(result);
+            if let Some(log) = &mut self.sidecar_log {
+                log.has_changes |= result.evidence.iter().any(|evidence| matches!(evidence, Evidence::DatabasePart(_)));
+            }
             verified.facts.census.add_probed(path, result);
             verified.purposes.hollow.add_probed(result);
             if let Some(file) = self.single_file {

@@ -2,8 +2,10 @@
 
 mod additions;
 mod content;
+mod keys;
 mod monotony;
 mod parent_directory;
+mod sites;
 mod vendor;
 
 use serde_json::Value;

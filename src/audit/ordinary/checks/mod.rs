@@ -10,6 +10,7 @@ mod policy;
 mod rehearsals;
 mod restore;
 mod size;
+mod size_ratio;
 mod stated;
 
 use std::collections::{BTreeMap, BTreeSet};
@@ -308,6 +309,7 @@ impl<'a> Checks<'a> {
         let ordinary = self.check_not_cluster(sign);
         let intact = self.check_condition(position, newest);
         let size = self.check_size(position);
+        self.check_size_ratio(position);
         // A file that could not be read at all has no size.
         if matches!(newest.condition, Condition::Unchecked(_)) && newest.bytes > 0 {
             self.check_file_size(newest);

@@ -80,6 +80,7 @@ impl<'a> Checks<'a> {
 
         let newest = &backups[position];
         self.check_size(position);
+        self.check_size_ratio(position);
         if self.check_age(newest).is_some() {
             self.report_missed();
         }

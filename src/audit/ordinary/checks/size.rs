@@ -36,7 +36,7 @@ impl Checks<'_> {
     }
 
     /// Whether the receipt at `position` shows that the user has accepted a shrinkage since the previous full backup.
-    fn was_accepted_by_backup(&self, position: usize) -> bool {
+    pub(super) fn was_accepted_by_backup(&self, position: usize) -> bool {
         let previous = self.backups[..position].iter().rfind(|backup| backup.is_comparable && !backup.is_incremental);
         let receipt = self.record(&self.backups[position]).and_then(|record| record.receipt.as_ref());
         let Some(accepted) = receipt.and_then(|receipt| receipt.accepted_shrinkage) else { return false };

@@ -140,6 +140,7 @@ pub(crate) fn run(args: &RehearseArgs) -> Result<Exit, CliError> {
     let started = Timestamp::now();
     clean_up(&work_parent)?;
     let mut batch = batch_of(Vec::new(), verifying, secrets);
+    batch.checksums.search_up_to(collection.named());
     batch.stated = StatedChecks::new(collection.tables())?;
     // During the verification, a signal may end the program at once, because there is nothing to clean up yet.
     let chains = Chains::read(&collection, &mut batch, args.reading.effort.shows_progress());

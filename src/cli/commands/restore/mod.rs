@@ -319,8 +319,10 @@ fn audit_archives(args: &RestoreArgs) -> Result<(Audit, Vec<ArchiveRecord>), Cli
     search::warn_if_empty(&found);
 
     let mut unused_rules = UnusedRuleFiles::new(&verifying.rules);
-    let run =
-        Arc::new(AuditRun::new(&args.reading, false, verifying, Arc::default(), &audit_options.grouping.tables, None)?);
+    let run = Arc::new(
+        AuditRun::new(&args.reading, false, verifying, Arc::default(), &audit_options.grouping.tables, None)?
+            .below(&paths),
+    );
     let mut collection = BackupCollection::new(&paths, found, audit_options);
     let archives = collection.found().paths.clone();
     run.verify(&archives, &args.reading.effort, None, |position, attempt| {

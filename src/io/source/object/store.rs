@@ -82,7 +82,7 @@ impl ObjectUrl {
             let headers = response.extensions.get::<ResponseHeaders>();
             let has_ranges = !self.is_web() || headers.is_some_and(ResponseHeaders::accept_ranges);
             let checksum = checksum_in(&response);
-            Ok(Object { store, path, meta: response.meta, has_ranges, checksum, content: None })
+            Ok(Object { store, path, is_web: self.is_web(), meta: response.meta, has_ranges, checksum, content: None })
         })
     }
 
@@ -107,7 +107,15 @@ impl ObjectUrl {
             let (meta, checksum) = (response.meta.clone(), checksum_in(&response));
             let content = response.bytes().await.ok().filter(|content| content.len() as u64 == meta.size);
             let Some(content) = content else { return Ok(None) };
-            Ok(Some(Object { store, path, meta, has_ranges: true, checksum, content: Some(content) }))
+            Ok(Some(Object {
+                store,
+                path,
+                is_web: self.is_web(),
+                meta,
+                has_ranges: true,
+                checksum,
+                content: Some(content),
+            }))
         })?;
 
         match small_object {
@@ -254,6 +262,7 @@ pub struct Object {
     meta: ObjectMeta,
     /// Whether the server supports range requests.
     pub(super) has_ranges: bool,
+    is_web: bool,
     checksum: Option<StoredChecksum>,
     /// The complete content, if the object is small enough to have been fetched with its metadata.
     pub(super) content: Option<Bytes>,
@@ -286,8 +295,8 @@ impl Object {
 
     /// Requests a range of the object. Fails if the object has changed since its metadata was fetched.
     pub(super) async fn get(&self, range: Range<u64>) -> io::Result<BoxStream<'static, Result<Bytes, Error>>> {
-        // HTTP allows a server to answer a range that covers the whole file with status 200.
-        let is_part = self.has_ranges && range != (0..self.meta.size);
+        // HTTP allows a web server to answer a range that covers the whole file with status 200.
+        let is_part = self.has_ranges && !(self.is_web && range == (0..self.meta.size));
         let options = GetOptions {
             // Weak tags never match (RFC 9110, section 13.1.1).
             if_match: self.meta.e_tag.clone().filter(|tag| !tag.starts_with("W/")),

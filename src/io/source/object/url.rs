@@ -141,6 +141,11 @@ impl ObjectUrl {
         self.query.is_empty().then(|| Self { key: format!("{directory}{name}"), ..self.clone() })
     }
 
+    /// Returns the URL of `a/b` for that of `a/b/c`.
+    pub(crate) fn directory_as_file(&self) -> Option<Self> {
+        Some(self.with_key(self.key.rsplit_once('/')?.0.to_owned()))
+    }
+
     /// Returns the path relative to `directory`, or `None` if the object is not below it.
     #[must_use]
     pub fn below(&self, directory: &Self) -> Option<&str> {
