@@ -177,7 +177,7 @@ codes! {
         "Stop the program, and verify the directory again. Alternatively, verify a backup of the directory.";
     SOURCE_REJECTED = "source/rejected", Damaged, Warning, Fail,
         "archive was rejected when it was written",
-        "The report of `veritar backup` next to this file, a mark in the file, or the suffix `.failed` says that the backup failed. This is an error if the report is missing or the run did not finish, for example because the backup program failed. It is a warning if the run found damaged or missing data. The archive can look valid all the same. It is not used to restore a cluster.",
+        "The report of `veritar backup` next to this file, a mark in the file, or the suffix `.failed` says that the backup failed. This is an error if the report is missing or the run did not finish, for example because the backup program failed. It is a warning if the run found damaged or missing data. `veritar verify` never passes such a file by default. The archive can look valid all the same. It is not used to restore a cluster.",
         "Use another backup, or get the files with `veritar extract --salvage`. If the report shows that the failure does not matter, add `--severity source/rejected=info`.";
     SOURCE_NOT_RECORDED = "source/not-recorded", Unchecked, Info, Inconclusive,
         "no digest of this archive is recorded",

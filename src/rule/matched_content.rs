@@ -70,7 +70,10 @@ impl MatchedContent {
         let mut faults = Vec::new();
         for probe in rule.content_probes() {
             for link in self.links.iter().filter(|link| !index.was_probed(&link.path, probe)) {
-                faults.push((link, not_run(probe, "the member is a symbolic link, and its target lacks this probe")));
+                faults.push((
+                    link,
+                    not_run(probe, "the member is a symbolic link, and its target is missing or lacks this probe"),
+                ));
             }
             if self.further_links > 0 {
                 let reason = format!("the rule matches {}", counted(self.further_links, "further symbolic link"));

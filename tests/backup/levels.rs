@@ -486,6 +486,13 @@ fn a_rejected_archive_fails_without_its_report() {
     let site = site();
     site.fails("tar -cf a.tar.failed app; veritar verify --allow-unknown a.tar.failed 1>&2", 1, &["source/rejected"]);
     site.ok("veritar verify --allow-unknown --severity source/rejected=info a.tar.failed");
+
+    // The report of this one names a fault that `verify` does not look for.
+    site.write("strict.toml", b"schema = 1\nid = 'strict'\n[[entry]]\npath = 'absent'\n");
+    let backup = "mkdir strict; veritar backup command --name strict --to strict --unencrypted --rules strict.toml -- tar -c app";
+    site.fails(backup, 1, &[]);
+    site.fails("veritar verify --allow-unknown strict/*.failed 1>&2", 1, &["source/rejected"]);
+    site.ok("veritar verify --allow-unknown --severity source/rejected=info strict/*.failed");
 }
 
 #[test]

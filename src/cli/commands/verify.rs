@@ -12,7 +12,7 @@ use veritar_audit::{SeriesExpectations, StatedChecks, check_named_archive, inclu
 use veritar_core::code::{self, OnError, Severity};
 use veritar_core::{Area, Finding, Location, base_name_str, shell_quoted};
 use veritar_history::document::Overall;
-use veritar_history::{Baseline, ItemChoices, Loss, Sighting, short_name, stable_path};
+use veritar_history::{Baseline, ItemChoices, Loss, Sighting, name_before_rejection, short_name, stable_path};
 use veritar_io::ArchivePath;
 use veritar_report::ArchiveReport;
 use veritar_verify::{Error, FolderChecksums, FoundArchives, Verdict, Verification, VerifyOptions};
@@ -216,6 +216,23 @@ fn add_losses(baseline: &Baseline, verified: &mut Verification, choices: &ItemCh
     }
 }
 
+/// Fails an archive that `veritar backup` has rejected, even if this run does not find the reason again.
+fn fail_if_rejected(path: &ArchivePath, verified: &mut Verification, options: &VerifyOptions) {
+    if path.file_name().and_then(name_before_rejection).is_none() {
+        return;
+    }
+    let findings = &mut verified.outcome.findings;
+    let is_rejection = |finding: &Finding| *finding.code == code::SOURCE_REJECTED;
+    let is_accepted = options.severities.get(&code::SOURCE_REJECTED).is_some();
+    if is_accepted || findings.iter().any(|finding| is_rejection(finding) && finding.severity == Severity::Error) {
+        return;
+    }
+    findings.retain(|finding| !is_rejection(finding));
+    let message = "the name of the file says that this backup failed";
+    let finding = Finding::new(&code::SOURCE_REJECTED, Location::whole(), message).with_severity(Severity::Error);
+    verified.outcome.add_finding(finding, options);
+}
+
 fn add_empty_directories(log: &mut RunLog<'_>, found: &mut FoundArchives) {
     for directory in found.empty_directories.drain(..) {
         log.add(ArchiveReport::EmptyDirectory { source: directory.name() }, None);
@@ -322,6 +339,9 @@ pub(crate) fn run(args: &Verify, typed: &[OsString], given: &TypedOptions) -> Re
                 }
                 if let (Some(grouping), Some(outcome)) = (&grouping_of_named, outcomes.last_mut()) {
                     check_named_archive(path, grouping, &options, outcome);
+                }
+                if let Some(outcome) = outcomes.last_mut().filter(|outcome| outcome.verdict != Verdict::Fail) {
+                    fail_if_rejected(path, outcome, &options);
                 }
                 match (&baseline, outcomes.last_mut()) {
                     (Some(Ok(Some(baseline))), Some(outcome)) => add_losses(baseline, outcome, &choices, &options),

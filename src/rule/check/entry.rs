@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use veritar_core::code::Severity;
+use veritar_core::code::{self, Severity};
 use veritar_core::{EntryKind, from_hex};
 use veritar_probe::{PROBES, ProbeSettings, ProbeSpec, sha256_probe};
 
@@ -50,6 +50,7 @@ impl Checker<'_> {
         if let Some(first) = probes.first() {
             self.probe_spans.insert(id.to_owned(), first.span.clone());
         }
+        self.warn_of_milder_expiry(table, &probes);
         let probes: Vec<_> = probes.into_iter().map(|probe| probe.value).chain(self.stated_digest(table)).collect();
         let expects_content = !states_content && probes.iter().all(|probe| !probe.settings.contains_key("empty"));
 
@@ -68,6 +69,21 @@ impl Checker<'_> {
             needs_content: table.boolean("with-content").unwrap_or(false),
             expects_content,
             relations: Vec::new(),
+        }
+    }
+
+    /// Warns if the author expects `min-days` to fail the archive, because the rule states `severity = "error"`.
+    fn warn_of_milder_expiry(&self, table: &TableReader<'_>, probes: &[Spanned<Arc<ProbeSpec>>]) {
+        let is_stated = self.set.severities.iter().any(|(code, _)| **code == code::CERTIFICATE_EXPIRES_SOON);
+        if is_stated || table.text("severity") != Some(Severity::Error.as_str()) {
+            return;
+        }
+        for probe in probes.iter().filter(|probe| probe.value.settings.contains_key("min-days")) {
+            self.warnings.invalid_with_help(
+                &probe.span,
+                "`min-days` only warns, whatever the `severity` of its rule",
+                r#"to fail instead, add `"certificate/expires-soon" = "error"` to the table [severity]"#,
+            );
         }
     }
 

@@ -236,6 +236,14 @@ why = "They are needed."
     }
 
     #[test]
+    fn an_error_for_an_expiry_needs_the_table_of_severities() {
+        let rule = "schema = 1\nid = 'site'\n[[entry]]\npath = 'site.crt'\nseverity = 'error'\n\
+                    probe = { kind = 'certificate', min-days = 30 }\n";
+        assert_eq!(warnings(rule), ["`min-days` only warns, whatever the `severity` of its rule"]);
+        assert!(warnings(&format!("{rule}[severity]\n'certificate/expires-soon' = 'error'\n")).is_empty());
+    }
+
+    #[test]
     fn the_built_in_rule_files_use_all_probe_results() {
         assert!(warnings(RULE_TEMPLATE).is_empty());
         for set in built_in_rules() {

@@ -95,6 +95,7 @@ fn each_of_many_nightly_lists_is_compared() {
         let name = names[night as usize * names.len() / nights as usize].replace("DAY", &day(night).to_string());
         shell.write(&format!("b/{name}"), list.as_bytes());
     }
+    shell.ok("sleep 0.02; touch b/latest.tar");
 
     let (exit, report) = report(&shell, "veritar verify --allow-unknown --fail-on warning b");
     let failed = report["archives"].as_array().unwrap().iter().filter(|archive| archive["verdict"] != "pass");

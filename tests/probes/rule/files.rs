@@ -523,7 +523,10 @@ fn each_mistake_is_reported_at_its_position() {
 fn an_empty_file_is_refused() {
     let errors = errors("");
     let found: Vec<&str> = errors.problems().iter().map(|problem| problem.message.as_str()).collect();
-    assert_eq!(found, ["the rule file checks nothing; add [[entry]], [[forbidden]], [[group]] or archive.entries",]);
+    assert_eq!(
+        found,
+        ["the rule file checks nothing; add [[entry]], [[forbidden]], [[group]] or a requirement in [archive]"]
+    );
     assert!(errors.to_string().contains("own.toml:1:1"));
 }
 

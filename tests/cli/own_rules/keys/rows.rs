@@ -59,7 +59,6 @@ pub(super) const CONDITIONS: &[Condition] = &[
         code: "rule/not-encrypted",
         place: Place::StoredArchive,
         options: "--passphrase-file passphrase",
-        ..CONDITION
     },
     Condition {
         keys: &["archive.end-marker"],
@@ -394,7 +393,6 @@ pub(super) const DESCRIPTIONS: &[Description] = &[
         expected: "PASS",
         command: "verify a.tar --rules rules/site.toml",
         setup: "mkdir d/x; echo > d/x/a",
-        ..DESCRIPTION
     },
     Description {
         key: "root.name",
@@ -402,7 +400,6 @@ pub(super) const DESCRIPTIONS: &[Description] = &[
         expected: "PASS",
         command: "verify a.tar --rules rules/site.toml",
         setup: "mkdir d/{x,y}; echo | tee d/x/{a,b} d/y/b",
-        ..DESCRIPTION
     },
     Description {
         key: "detect.all",
@@ -424,7 +421,6 @@ pub(super) const DESCRIPTIONS: &[Description] = &[
         expected: "rules/none-fit",
         command: "verify a.tar --rules-path rules",
         setup: "echo > d/a",
-        ..DESCRIPTION
     },
     Description {
         key: "detect.when",
@@ -481,7 +477,6 @@ pub(super) const DESCRIPTIONS: &[Description] = &[
         expected: "INCONCLUSIVE",
         command: "verify d --rules-path rules",
         setup: "echo > d/a",
-        ..DESCRIPTION
     },
     Description {
         key: "folder.path",
@@ -496,7 +491,6 @@ pub(super) const DESCRIPTIONS: &[Description] = &[
         expected: "PASS 1 archive",
         command: "verify d --rules-path rules",
         setup: "tar -C d -cf d/x.tar data",
-        ..DESCRIPTION
     },
     Description {
         key: "archive.entries.unless",
@@ -530,7 +524,6 @@ pub(super) const DESCRIPTIONS: &[Description] = &[
         expected: "PASS",
         command: "verify a.tar --rules rules/site.toml",
         setup: "echo [1] > d/a1; echo [2] > d/b1",
-        ..DESCRIPTION
     },
     Description {
         key: "reference.other-format",
@@ -538,7 +531,6 @@ pub(super) const DESCRIPTIONS: &[Description] = &[
         expected: "PASS",
         command: "verify a.tar --rules rules/site.toml",
         setup: "echo [1] > d/a1; echo [] > d/b1",
-        ..DESCRIPTION
     },
     Description {
         key: "reference.used-by",
@@ -546,7 +538,6 @@ pub(super) const DESCRIPTIONS: &[Description] = &[
         expected: "PASS",
         command: "verify a.tar --rules rules/site.toml",
         setup: "echo [1,8] > d/a1; echo [2,9] > d/a2; echo [1] > d/b1; echo [8] > d/c1",
-        ..DESCRIPTION
     },
     Description {
         key: "raft.database",

@@ -228,7 +228,11 @@ const CASES: &[Case] = &[
     case(&["ucp-1.1"], "client-root-ca-files", "rule/missing", |members| {
         without(members, "client-root-ca/config.json")
     }),
-    case(&["ucp-2.1"], "node-key", "rule/missing", |members| without(members, "ucp-node-certs/key.pem")),
+    case(&["ucp-2*"], "node-key", "rule/missing", |members| without(members, "ucp-node-certs/key.pem")),
+    case(&["ucp-1.1", "ucp-2.1"], "node-certs-key", "rule/missing", |members| {
+        members.retain(|member| !member.name.ends_with(".json") || member.name.contains("-ca/"));
+        without(members, "ucp-node-certs/key.pem");
+    }),
     case(UCP, "controller-key", "rule/missing", |members| without(members, "server-certs/key.pem")),
     case(&["ucp-3.2"], "controller-certificate", "rule/missing", |members| without(members, "server-certs/cert.pem")),
     case(&["ucp-3.2"], "controller-ca", "rule/missing", |members| without(members, "server-certs/ca.pem")),
@@ -957,6 +961,7 @@ const UNBREAKABLE: &[(&[&str], &str)] = &[
     (&["velero", "msr-4-velero"], "logs"),
     (&["sqlite"], "log"),
     // Only one member has these facts, so they cannot conflict.
+    (&["ucp*"], "node-volume"),
     (&["ucp*"], "ucp-port"),
     (&["ucp*"], "ucp-image"),
     (&["etcd-snapshot", "gitlab", "k0s"], "file-name"),
