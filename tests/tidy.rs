@@ -455,3 +455,27 @@ fn every_rule_file_is_described() {
     let missing: Vec<_> = BUILT_IN_FILES.iter().map(|(name, _)| name).filter(|name| !page.contains(**name)).collect();
     assert!(missing.is_empty(), "docs/reference/products.md does not describe {missing:?}");
 }
+
+#[test]
+fn no_command_is_formatted_by_hand() {
+    let mut problems = String::new();
+    for file in source_files().iter().filter(|file| file.name != "core/command.rs") {
+        let code: Vec<&str> = file.code().map(|(_, line)| line).collect();
+        // A string that continues on the next line ends with a backslash.
+        let code = code.join("\n").replace("\\\n", "");
+        for (start, _) in code.match_indices("veritar ") {
+            let (before, rest) = code.split_at(start);
+            let command = rest.split(['`', '"', '\n']).next().unwrap();
+            let subcommand = command.split(' ').nth(1).unwrap();
+            let is_variable = subcommand.starts_with('{') && command.matches('{').count() > 1 && before.ends_with('`');
+            let is_command = before.ends_with(['`', '"'])
+                && (is_variable || veritar::cli::command().find_subcommand(subcommand).is_some());
+            let has_placeholder = file.name == "core/code.rs" && command.contains("ARCHIVE");
+            let is_start_of_builder = rest[command.len()..].starts_with("\".to_owned()") && before.ends_with('"');
+            if is_command && (command.contains('{') || has_placeholder || is_start_of_builder) {
+                writeln!(problems, "src/{}: {command}", file.name).unwrap();
+            }
+        }
+    }
+    assert!(problems.is_empty(), "{problems}Build these commands with `PrintedCommand`.");
+}

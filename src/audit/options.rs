@@ -3,6 +3,7 @@
 use std::borrow::Cow;
 
 use jiff::{SignedDuration, Timestamp};
+use veritar_core::Opening;
 use veritar_core::code::{Code, Severity};
 use veritar_history::cluster::PartKind;
 use veritar_history::{Grouping, ItemChoices, SeriesTable};
@@ -108,7 +109,7 @@ impl AuditOptions {
 pub fn options_to_repeat(verifying: &VerifyOptions) -> UserOptions {
     let codes = verifying.severities.settings().iter().map(|(code, _)| *code);
     UserOptions {
-        openssl: verifying.read.limits.openssl_options(),
+        opening: Opening { openssl: verifying.read.limits.openssl_options(), ..Opening::default() },
         lowered: codes.filter(|code| verifying.severities.get(code) < Some(Severity::Error)).collect(),
         ..UserOptions::default()
     }

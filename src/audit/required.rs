@@ -11,7 +11,7 @@ pub(crate) fn check_required(table: &SeriesTable, name: &str, chain: &[Facts]) -
             Some(true) => {}
             Some(false) => findings.push(missing(pattern, name, chain)),
             None => {
-                let message = format!("the required files were not looked for in {name}");
+                let message = format!("the required files could not be looked for in {name}");
                 return vec![Finding::new(&code::AUDIT_REQUIRED_UNKNOWN, Location::whole(), message)];
             }
         }

@@ -7,7 +7,7 @@ use std::os::unix::ffi::OsStrExt as _;
 use std::path::Path;
 
 use jiff::Timestamp;
-use veritar_core::{escaped_path, escaped_short, shell_quoted};
+use veritar_core::{PrintedCommand, escaped_short};
 use veritar_history::Baseline;
 use veritar_history::document::{DatabaseIdentity, Jobs, PathPresence, Receipt, RunFinding, Standing};
 
@@ -41,11 +41,10 @@ pub fn join_job(
         }
         Some(wider) if is_first_run => receipt.add_warning(RunFinding::retention(format!("narrower than {}", wider.archive), format!(
             "this backup leaves out {}, so veritar keeps {}; if the change is intended and lasting, run \
-             `veritar series {} --accept {}`; if these are two jobs, nothing needs to be done",
+             `{}`; if these are two jobs, nothing needs to be done",
             receipt.describe_omissions(wider),
             escaped_short(wider.archive.as_bytes()),
-            escaped_path(directory),
-            escaped_short(series.id.name.as_bytes())
+PrintedCommand::new("series").path(directory).option("--accept", &series.id.name)
         ))),
         _ => receipt.inherit_sizes(&series.peers(receipt)),
     }
@@ -62,15 +61,13 @@ pub(crate) fn warn_about_changing_paths(receipt: &mut Receipt, history: &StoredR
             && receipt.has_changing_paths_of(earlier, &presence_on_disk)
     };
     let Some(earlier) = history.receipts.iter().rfind(is_left_behind) else { return };
-    let join = |old: &str| shell_quoted(&format!("{old}={}", command_series("NAME")));
+    let join = |old: &str| format!("{old}={}", command_series("NAME"));
     receipt.add_warning(RunFinding::retention(format!("other paths than {}", earlier.family), format!(
         "this backup starts a new series because its paths have changed, so it never deletes {} or older archives; if \
          they are from the same job, add `--name NAME` to it, and after its next backup join each earlier series, as in \
-         `veritar series {} --continue {} --continue {}`",
+         `{}`",
         escaped_short(earlier.archive.as_bytes()),
-        shell_quoted(&directory.to_string_lossy()),
-        join(&earlier.family),
-        join(&receipt.family)
+        PrintedCommand::new("series").path(directory).options("--continue", [join(&earlier.family), join(&receipt.family)])
     )));
 }
 

@@ -11,7 +11,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::path::Path;
 
 use jiff::{SignedDuration, Timestamp};
-use veritar_core::{escaped_path, escaped_short, hex};
+use veritar_core::{PrintedCommand, escaped_short, hex};
 use veritar_history::document::{
     Acceptance, ArchiveDecisions, Boot, FIRST_LINEAGE, Lineages, Machine, Receipt, RunFinding, SeriesId, Succession,
 };
@@ -183,14 +183,14 @@ fn place_host(receipt: &mut Receipt, mut machine: Machine, history: &StoredRecei
     };
     machine.lineage = Some(if is_new_series { FIRST_LINEAGE } else { succession.lineage(receipt.sequence) });
 
-    let directory = escaped_path(directory);
+    let accept = PrintedCommand::new("series").path(directory).option("--accept", &receipt.family);
     let name = escaped_short(receipt.family.as_bytes());
     let host = &machine.host;
     match succession {
         Succession::Renamed(last) => receipt.add_warning(RunFinding::retention(format!("former host {}", last.machine.host), format!(
             "the host name changed from {previous} to {host}, so this backup continues the series {name}; veritar keeps \
              the newest archive of {previous} in case that is another host with the same machine identifier; if the \
-             host was renamed, run `veritar series {directory} --accept {name}`",
+             host was renamed, run `{accept}`",
             previous = last.machine.host,
         ))),
         Succession::OtherHost if is_new_series => receipt.add_warning(RunFinding::retention("cloned host", format!(
@@ -296,11 +296,12 @@ fn former_hosts(host: &str, succession: Succession<'_>, lineages: &Lineages<'_>)
 
 fn warn_about_competitor(receipt: &mut Receipt, competitor: &Receipt, directory: &Path) {
     let host = escaped_short(competitor.host().unwrap_or_default().as_bytes());
-    let (directory, name) = (escaped_path(directory), escaped_short(receipt.family.as_bytes()));
+    let accept = PrintedCommand::new("series").path(directory).option("--accept", &receipt.family);
+    let name = escaped_short(receipt.family.as_bytes());
     receipt.add_warning(RunFinding::retention(format!("competing host {host}"), format!(
         "another machine ({host}) also writes to the series {name}, so its newest backup may have outdated data; stop \
          the job on the replaced machine, make a backup on the other one, and then run \
-         `veritar series {directory} --accept {name}`"
+         `{accept}`"
     )));
 }
 
@@ -319,13 +320,13 @@ fn warn_about_other_machines(
         }
     }
 
-    let directory = escaped_path(directory);
+    let accept = PrintedCommand::new("series").path(directory).option("--accept", &series.name);
     let name = escaped_short(series.name.as_bytes());
     if !other_hosts.is_empty() {
         let hosts = other_hosts.into_iter().collect::<Vec<_>>().join(", ");
         receipt.add_warning(RunFinding::retention(format!("other hosts {hosts}"), format!(
             "another machine ({hosts}) writes to the same series, {name}; its archives are neither counted nor deleted; if this machine \
-             replaces it, run `veritar series {directory} --accept {name}`"
+             replaces it, run `{accept}`"
         )));
     }
 }
@@ -347,15 +348,15 @@ fn warn_about_abandoned_series(
         }
     }
 
-    let directory = escaped_path(directory);
     for (other, count) in archive_counts {
+        let end = PrintedCommand::new("series").path(directory).option("--end", other);
         let other = escaped_short(other.as_bytes());
         receipt.add_warning(RunFinding::retention(
             format!("other series {other}"),
             format!(
                 "this host also has archives in the series {other} ({count} in total), which this backup \
-             never deletes; if the cluster was replaced on purpose, run `veritar series {directory} --end \
-             {other}`, and run `veritar prune` when they are no longer needed"
+             never deletes; if the cluster was replaced on purpose, run `{end}`, \
+             and run `veritar prune` when they are no longer needed"
             ),
         ));
     }

@@ -217,12 +217,11 @@ impl Area {
     /// Whether `--salvage` can help with a failure.
     pub fn is_salvageable(self) -> bool {
         match self {
-            Age | Compressed | Cpio | Gzip | Mangled | OpenPgp | OpenSsl | Rule | Salvage | Tar | Volume | Zip => true,
+            Age | Compressed | Cpio | Gzip | Mangled | OpenPgp | OpenSsl | Salvage | Tar | Volume | Zip => true,
             Audit | Bbolt | Certificate | Checksum | Content | Digest | Dump | Entry | Etcd | Export | Extract
             | Git | Image | Inspect | Json | Key | Limit | Loss | Nested | Postgres | Probe | Raft | Redis
-            | Reference | Registry | Rehearse | Rules | Source | Sql | Sqlite | Swarm | Text | Wrapper | Unknown => {
-                false
-            }
+            | Reference | Registry | Rehearse | Rule | Rules | Source | Sql | Sqlite | Swarm | Text | Wrapper
+            | Unknown => false,
         }
     }
 

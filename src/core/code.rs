@@ -74,6 +74,22 @@ pub struct Code {
 }
 
 impl Code {
+    /// Whether the code says that a layer or an archive ends too early.
+    #[must_use]
+    #[doc(hidden)]
+    pub fn is_truncation(&self) -> bool {
+        let truncations = [
+            &AGE_TRUNCATED,
+            &OPENSSL_TRUNCATED,
+            &OPENPGP_TRUNCATED,
+            &GZIP_TRUNCATED,
+            &COMPRESSED_TRUNCATED,
+            &TAR_TRUNCATED,
+            &CPIO_TRUNCATED,
+        ];
+        truncations.contains(&self)
+    }
+
     /// The part of the identifier before the slash.
     #[must_use]
     pub fn area(&self) -> &'static str {
@@ -166,11 +182,11 @@ codes! {
     SOURCE_REPAIRABLE = "source/repairable", Damaged, Warning, Inconclusive,
         "PAR2 files can repair the archive",
         "The archive is damaged, but the PAR2 files next to it have enough recovery data to rebuild the original archive. Each damaged block of the archive needs one recovery block.",
-        "Run `veritar repair ARCHIVE --to FILE`. Keep the damaged archive and the PAR2 files until the new file has passed `veritar verify`.";
+        "Keep the damaged archive and the PAR2 files until the new file has passed `veritar verify`.";
     SOURCE_NOT_REPAIRABLE = "source/not-repairable", Damaged, Warning, Inconclusive,
         "PAR2 files cannot repair the archive",
         "The PAR2 files may have too little recovery data for this much damage, or they may be damaged themselves. They may also belong to an earlier backup, or have been created when the archive was already damaged.",
-        "Get another copy of the archive or the PAR2 files. If there is none, salvage what is readable with `veritar repair ARCHIVE --to FILE`.";
+        "Get another copy of the archive or the PAR2 files.";
     SOURCE_CHANGED = "source/changed", Unchecked, Error, Inconclusive,
         "directory is in use",
         "A program is writing to the directory, so the files in it may be inconsistent with each other. Other findings in this report may also be caused by that program's changes.",
@@ -194,7 +210,7 @@ codes! {
     MANGLED_LOG = "mangled/log-text", Damaged, Error, Fail,
         "log text is mixed into the archive",
         "Standard error was redirected into the archive (`2>&1`), or the backup was read from Docker's log driver. Because of the added text, programs cannot find the archive's headers.",
-        "Run the backup again without `2>&1`. If the backup runs in Docker, also use `--log-driver none`. If all of the log text is at the start of the file, you can recover the archive by removing that text.";
+        "Run the backup again without `2>&1`. If the backup runs in Docker, also use `--log-driver none`.";
     MANGLED_DOCKER_STREAM = "mangled/docker-stream", Damaged, Error, Fail,
         "file is a raw stream of Docker's attach or logs API",
         "The data is all there, but Docker has split it into frames, which tar programs cannot read. Each frame starts with an 8-byte header: a stream number, three zeros, and the length of the frame's data as a big-endian number.",
@@ -202,7 +218,7 @@ codes! {
     MANGLED_NEWLINES = "mangled/newlines", Damaged, Error, Fail,
         "line feeds were converted to CR LF",
         "The backup passed through a terminal (`docker run -t`) or a text-mode transfer. A carriage return (CR) was inserted before each line feed (LF). The extra bytes shift the headers and corrupt binary members. A plain SQL dump can still be restored, so it only gets a warning if line feeds inside its values were converted.",
-        "Run the backup again without `-t`, or transfer it in binary mode. If this is the only copy, run `veritar repair ARCHIVE --to FILE`.";
+        "Run the backup again without `-t`, or transfer it in binary mode.";
     MANGLED_RETURNS = "mangled/carriage-returns", Damaged, Error, Fail,
         "carriage returns were removed",
         "A text-mode transfer, such as FTP in ASCII mode, or a program such as `dos2unix` or `tr` removed the carriage returns. They cannot be put back, because nothing shows where they were.",
@@ -218,7 +234,7 @@ codes! {
     MANGLED_SWAPPED = "mangled/swapped-bytes", Damaged, Error, Inconclusive,
         "each pair of bytes is swapped",
         "The bytes may have been swapped by an old tape drive, or by a machine with a different byte order. The archive cannot be restored in this form.",
-        "Write a corrected copy with `veritar repair ARCHIVE --to FILE` or `dd conv=swab if=ARCHIVE of=FILE`, then verify the copy.";
+        "Get another copy.";
     MANGLED_BASE64 = "mangled/base64", Unchecked, Error, Inconclusive,
         "archive is base64-encoded",
         "An API or secret store returned the archive as text. The archive cannot be restored in this form.",
@@ -226,7 +242,7 @@ codes! {
     MANGLED_HTTP = "mangled/http-response", Damaged, Error, Fail,
         "HTTP response was saved with its headers",
         "The HTTP headers were saved in front of the archive, as `curl --include` does. Programs therefore cannot find the start of the archive.",
-        "Download the backup again without the headers. Alternatively, remove the headers with the command that the finding's message gives.";
+        "Download the backup again without the headers.";
     MANGLED_POINTER = "mangled/git-lfs-pointer", Damaged, Error, Fail,
         "file is a Git LFS pointer, not the backup",
         "The Git repository was cloned without its large files. This file is only a placeholder for one of them. If the backup still exists, it is on the LFS server.",
@@ -234,7 +250,7 @@ codes! {
     MANGLED_ZEROS = "mangled/zeros", Damaged, Error, Fail,
         "zeros where data is expected",
         "The file has its full size, but part of its data was never written or was lost. Typical causes are a full or failing disk, a crash, and a copy made as a sparse file. The system log may show the cause.",
-        "Get another copy, and check the disk. If this is the only copy, run `veritar repair ARCHIVE --to FILE`.";
+        "Get another copy, and check the disk.";
     MANGLED_OPENSSL = "mangled/openssl-enc", Unchecked, Error, Inconclusive,
         "the output of `openssl enc` could not be decrypted",
         "Nothing inside the file was checked. The format names neither its cipher nor its key derivation, so a wrong passphrase looks like unusual options or a damaged start.",
@@ -288,23 +304,23 @@ codes! {
     GZIP_TRUNCATED = "gzip/truncated", Damaged, Error, Fail,
         "gzip stream is truncated",
         "The end of the data is missing. The disk was full, a transfer was interrupted, or the program that wrote the file was killed.",
-        "Copy the file again from its source, or run the backup again. If neither is possible, run `veritar extract --salvage ARCHIVE --to restored`.";
+        "Copy the file again from its source, or run the backup again.";
     GZIP_CORRUPT = "gzip/corrupt", Damaged, Error, Fail,
         "gzip data is corrupt",
         "Bytes changed after the archive was written. The data after the damage cannot be decompressed in the normal way. If all copies have the same damage, the storage may be faulty.",
-        "Get another copy. If there is none, run `veritar repair ARCHIVE --to FILE`.";
+        "Get another copy.";
     GZIP_CHECKSUM = "gzip/checksum", Damaged, Error, Fail,
         "gzip CRC-32 mismatch",
         "Bytes changed after the archive was written. The archive can still be decompressed, but some members may have wrong content although they look intact. If all copies have the same damage, the storage may be faulty.",
-        "Get another copy. If there is none, run `veritar repair ARCHIVE --to FILE`.";
+        "Get another copy.";
     GZIP_LENGTH = "gzip/length", Damaged, Error, Fail,
         "gzip length mismatch",
         "The decompressed size differs from the size that gzip stored at the end of the stream, so data was lost or added.",
-        "Get another copy, or run the backup again. If neither is possible, run `veritar repair ARCHIVE --to FILE`.";
+        "Get another copy, or run the backup again.";
     GZIP_HEADER = "gzip/header", Damaged, Error, Fail,
         "invalid gzip header",
         "The header was changed. Either it has flags that gzip does not allow, or its checksum does not match.",
-        "Get another copy, or run the backup again. If neither is possible, run `veritar repair ARCHIVE --to FILE`.";
+        "Get another copy, or run the backup again.";
     GZIP_MEMBERS = "gzip/members", Advice, Info, Fail,
         "several gzip members",
         "The file consists of several compressed streams, which gzip calls members. They are unrelated to the members of a tar archive. Appending to a .gz file creates several streams, and so do some parallel compressors. A few programs stop after the first stream.",
@@ -312,7 +328,7 @@ codes! {
     GZIP_TRAILING = "gzip/trailing-data", Damaged, Error, Fail,
         "trailing data after the last gzip member",
         "Something was appended to the file, or a transfer wrote extra bytes at its end. Programs disagree on whether a gzip file with extra data is valid.",
-        "Keep the file unchanged, because the extra data may be another backup. Find out what wrote that data. To copy everything that is readable into a new file, run `veritar repair ARCHIVE --to FILE`.";
+        "Keep the file unchanged, because the extra data may be another backup. Find out what wrote that data.";
     GZIP_PADDING = "gzip/padding", Advice, Info, Fail,
         "zero padding after the last gzip member",
         "Tapes and block devices store data in blocks of a fixed size, so the last block is filled up with zeros. gzip ignores these zeros.",
@@ -322,23 +338,23 @@ codes! {
     COMPRESSED_TRUNCATED = "compressed/truncated", Damaged, Error, Fail,
         "compressed data is truncated",
         "The end of the data is missing. The disk was full, a transfer was interrupted, or the program that wrote the file was killed.",
-        "Copy the file again from its source, or run the backup again. If neither is possible, run `veritar extract --salvage ARCHIVE --to restored`.";
+        "Copy the file again from its source, or run the backup again.";
     COMPRESSED_CORRUPT = "compressed/corrupt", Damaged, Error, Fail,
         "compressed data is corrupt",
         "Bytes changed after the archive was written. The data after the damage cannot be decompressed in the normal way. If all copies have the same damage, the storage may be faulty.",
-        "Get another copy. If there is none, run `veritar repair ARCHIVE --to FILE`.";
+        "Get another copy.";
     COMPRESSED_CHECKSUM = "compressed/checksum", Damaged, Error, Fail,
         "checksum mismatch in compressed data",
         "Bytes changed after the archive was written. The archive can still be decompressed, but some members may have wrong content although they look intact. If all copies have the same damage, the storage may be faulty.",
-        "Get another copy. If there is none, run `veritar repair ARCHIVE --to FILE`.";
+        "Get another copy.";
     COMPRESSED_LENGTH = "compressed/length", Damaged, Error, Fail,
         "length mismatch in compressed data",
         "A stored length differs from the actual length. Data was lost or added, or the stored length was changed.",
-        "Get another copy, or run the backup again. If neither is possible, run `veritar repair ARCHIVE --to FILE`.";
+        "Get another copy, or run the backup again.";
     COMPRESSED_TRAILING = "compressed/trailing-data", Damaged, Error, Fail,
         "trailing data after the compressed data",
         "Something was appended to the file, or a transfer wrote extra bytes at its end. Some programs ignore the extra data, and others reject the file.",
-        "Keep the file unchanged, because the extra data may be another backup. Find out what wrote that data. To copy everything that is readable into a new file, run `veritar repair ARCHIVE --to FILE`.";
+        "Keep the file unchanged, because the extra data may be another backup. Find out what wrote that data.";
     COMPRESSED_ZEROS = "compressed/zeros", Damaged, Warning, Fail,
         "long run of zeros between or after compressed streams",
         "A crash or a full disk may have left these zeros in place of compressed data. Decompressors take the zeros for padding, and skip them. Real padding only fills up the last block on a tape or disk, and so ends at a block boundary. These zeros do not fit that pattern.",
@@ -346,7 +362,7 @@ codes! {
     COMPRESSED_PADDING = "compressed/padding", Advice, Info, Fail,
         "zero padding after the compressed data",
         "Tapes and block devices store data in blocks of a fixed size, so the last block is filled up with zeros. The xz format also allows padding with zeros. The programs zstd and lz4 decompress all data, but then exit with an error because of the zeros. For these two formats, the finding is therefore a warning.",
-        "If a script relies on the decompressor's exit code, cut off the zeros: `head -c OFFSET ARCHIVE > FILE`. No other action is needed.";
+        "If a script relies on the decompressor's exit code, cut the file off at this offset. No other action is needed.";
     COMPRESSED_MEMBERS = "compressed/members", Advice, Info, Fail,
         "several compressed streams",
         "Appending to a compressed file creates several streams, and so do most parallel compressors. A few programs stop after the first stream.",
@@ -369,6 +385,10 @@ codes! {
         "archive is encrypted, and no passphrase was given",
         "The content cannot be checked without the passphrase.",
         "Give the passphrase with `--passphrase-file`, `--passphrase-fd` or `--passphrase-command`. Alternatively, run veritar in a terminal, where it asks for the passphrase.";
+    OPENPGP_SEVERAL_PASSPHRASES = "openpgp/several-passphrases", Flawed, Warning, Fail,
+        "the files of one chain have different passphrases",
+        "A restore with duplicity takes only one passphrase, so it cannot restore this chain as it is.",
+        "Run `duplicity full` with the current passphrase. To restore this chain, first encrypt its files again with one passphrase.";
     OPENPGP_PASSPHRASE_WRONG = "openpgp/passphrase-wrong", Unchecked, Error, Inconclusive,
         "wrong passphrase",
         "The content was not checked, and the backup cannot be restored with this passphrase. If you used a passphrase file, it may contain extra spaces, quotes or newlines, or have the wrong text encoding. For a passphrase that was originally typed in a terminal, save the file as UTF-8.",
@@ -380,11 +400,11 @@ codes! {
     OPENPGP_TRUNCATED = "openpgp/truncated", Damaged, Error, Fail,
         "OpenPGP message is truncated",
         "The end of the file is missing. OpenPGP stores its integrity check at the end, so veritar cannot confirm that the decrypted data is correct.",
-        "Copy the file again from its source, or run the backup again. If neither is possible, run `veritar extract --salvage ARCHIVE --to restored`.";
+        "Copy the file again from its source, or run the backup again.";
     OPENPGP_INTEGRITY = "openpgp/integrity", Damaged, Error, Fail,
         "OpenPGP integrity check failed",
         "The file was damaged, or someone with write access to the storage tampered with it. The decrypted data may still look like a tar archive, but none of it can be trusted.",
-        "Get another copy, or run the backup again. If neither is possible, run `veritar repair ARCHIVE --to FILE`.";
+        "Get another copy, or run the backup again.";
     OPENPGP_NO_INTEGRITY = "openpgp/no-integrity", Unchecked, Error, Inconclusive,
         "encrypted message has no integrity protection",
         "Anyone who can write to the storage can change the content without knowing the passphrase. gpg 2.0 (RHEL and CentOS 7) encrypts without integrity protection by default.",
@@ -392,7 +412,7 @@ codes! {
     OPENPGP_MALFORMED = "openpgp/malformed", Damaged, Error, Fail,
         "malformed OpenPGP message",
         "An OpenPGP message consists of blocks of data, called packets. The packets in this file have a form or an order that no program writes. The file is therefore damaged, or was assembled by hand.",
-        "Get another copy, or run the backup again. If neither is possible, run `veritar repair ARCHIVE --to FILE`.";
+        "Get another copy, or run the backup again.";
     OPENPGP_TRAILING = "openpgp/trailing-data", Damaged, Error, Fail,
         "trailing data after the OpenPGP message",
         "A second backup or other data was appended to the file. Other programs read only the first OpenPGP message in a file.",
@@ -452,7 +472,7 @@ codes! {
     OPENPGP_ARMOR_CHECKSUM = "openpgp/armor-checksum", Damaged, Error, Fail,
         "ASCII armor checksum mismatch",
         "ASCII armor is the text form of an OpenPGP message. This text was changed after it was written, for example during a transfer. gpg exits with an error and may write nothing, so a restore can fail even if the content is intact.",
-        "Get another copy. If there is none, `veritar repair ARCHIVE --to FILE` writes a copy that has a correct checksum.";
+        "Get another copy.";
     OPENPGP_ARMOR_NO_CHECKSUM = "openpgp/armor-no-checksum", Advice, Info, Fail,
         "ASCII armor has no checksum",
         "ASCII armor is the text form of an OpenPGP message. The standard allows armor without a checksum. gpg 2.2 decodes all of the content, but may still exit with an error.",
@@ -513,7 +533,7 @@ codes! {
     TAR_TRUNCATED = "tar/truncated", Damaged, Error, Fail,
         "archive is truncated inside a member",
         "This member is incomplete, and all members after it are missing.",
-        "Copy the file again from its source, or run the backup again. If neither is possible, run `veritar extract --salvage ARCHIVE --to restored`.";
+        "Copy the file again from its source, or run the backup again.";
     TAR_NEXT_VOLUME = "tar/next-volume", Unchecked, Error, Inconclusive,
         "archive continues in another volume",
         "`tar --multi-volume` wrote several files, and a restore needs all of them. The other volumes were not checked.",
@@ -521,7 +541,7 @@ codes! {
     TAR_HEADER = "tar/header", Damaged, Error, Fail,
         "invalid member header",
         "The checksum in this header is wrong. Either the header was changed, or bytes were added or removed earlier in the archive. Without a valid header, programs cannot tell where the next member starts.",
-        "Get another copy, or run the backup again. If neither is possible, run `veritar repair ARCHIVE --to FILE`.";
+        "Get another copy, or run the backup again.";
     TAR_END_MISSING = "tar/end-marker-missing", Damaged, Warning, Fail,
         "no end-of-archive marker",
         "A complete tar archive ends with two blocks of zeros, the end-of-archive marker. This archive has no marker, so it may be truncated exactly between two members. tar programs do not report this kind of truncation. One possible cause is a file of 8 GiB or more. The ustar format cannot store a file of that size, so a backup in this format may stop there. `tar --format=posix` has no limit on the file size.",
@@ -711,7 +731,7 @@ codes! {
     CPIO_HEADER = "cpio/header", Damaged, Error, Fail,
         "invalid cpio header",
         "Either the header was changed, or bytes were added or removed earlier in the archive. Without a valid header, programs cannot tell where the next member starts.",
-        "Get another copy. If there is none, run `veritar repair ARCHIVE --to FILE`.";
+        "Get another copy.";
     CPIO_CHECKSUM = "cpio/checksum", Damaged, Error, Fail,
         "checksum mismatch in a cpio member",
         "The member's content changed after its header was written. The other members are not affected.",
@@ -739,7 +759,7 @@ codes! {
     CPIO_TRAILING = "cpio/trailing-data", Damaged, Warning, Inconclusive,
         "trailing data after a cpio archive",
         "Less than 32 KiB of trailing data may be harmless, because old programs fill up the last block of an archive with leftover bytes. Trailing data of 32 KiB or more may be another archive, which veritar has not checked. In that case, the finding is an error.",
-        "Identify the data with `veritar cat ARCHIVE | tail -c +$((OFFSET + 1)) | file -`.";
+        "Find out what wrote the data at this offset. `veritar cat` writes the decoded archive, including that data.";
 
     // --- zip ---
     ZIP_TRUNCATED = "zip/truncated", Damaged, Error, Fail,
@@ -1269,6 +1289,10 @@ codes! {
         "table of contents of a dump is damaged",
         "pg_restore cannot read a dump without its table of contents.",
         "Get an intact copy, or run `pg_dump` again.";
+    POSTGRES_LATER_FORMAT = "postgres/later-format", Unchecked, Error, Inconclusive,
+        "dump has a format that is newer than veritar",
+        "A later version of `pg_dump` has written the dump, or its header is damaged. Its content was not checked.",
+        "Update veritar. Until then, test the dump with the `pg_restore` of the version that wrote it.";
     POSTGRES_ROWS = "postgres/truncated-rows", Damaged, Error, Fail,
         "rows of a table are truncated",
         "pg_restore will restore only part of the table's rows, or none at all. It will not report an error.",
@@ -1541,8 +1565,8 @@ codes! {
         "Get another copy of the certificate, and compare the two copies.";
     CERTIFICATE_EXPIRED = "certificate/expired", Flawed, Error, Fail,
         "certificate is expired",
-        "After a restore, connections that depend on the certificate will be refused. If the file contains several certificates and one of them is still valid, the finding is usually only a warning. It remains an error if the expired certificate is the server's own, which comes first in the file. In a Swarm, an expired node certificate does not prevent a restore, but an expired root CA certificate does.",
-        "Renew the certificate before the restore, or right after it. For an expired Swarm node certificate, remove `docker-state.json` from the restored files before you start Docker. `docker swarm init --force-new-cluster` then renews the certificate. For an expired Swarm root CA certificate, run `docker swarm ca --rotate` in the running cluster, then run the backup again. To check whether certificates are valid on a different date, use `--at`.";
+        "After a restore, connections that depend on the certificate will be refused. If the file contains several certificates and one of them is still valid, the finding is usually only a warning. It remains an error if the expired certificate is the server's own, which comes first in the file.",
+        "Renew the certificate before the restore, or right after it. To check whether certificates are valid on a different date, use `--at`.";
     CERTIFICATE_NOT_YET_VALID = "certificate/not-yet-valid", Flawed, Error, Fail,
         "certificate is not valid yet",
         "Connections that depend on the certificate will be refused until it becomes valid. Usually, a clock was wrong when the certificate was issued, or the date given with `--at` is wrong.",
@@ -1781,9 +1805,9 @@ codes! {
         "Only the newest file counts, so one job or mirror can hide that the other has stopped or failed.",
         "Give each its own table, with a narrower `files` or `directory`. If they are one job, set this finding to `info` in `severity`.";
     AUDIT_REQUIRED_UNKNOWN =  "audit/required-unchecked", Unchecked, Error, Inconclusive,
-        "the required files of a series could not be checked",
-        "veritar has not seen the names of the files that this backup restores.",
-        "Audit the archives themselves instead of a report, and give their passphrase. If veritar cannot list their files, remove `require` from the table.";
+        "required files could not be checked",
+        "veritar has not seen the names of all files that this backup restores, so a required file may be present or absent.",
+        "Check the archives themselves instead of a report, and give the passphrases and keys for them and their inner archives. If veritar cannot list the files, do not require them.";
     AUDIT_LEVEL_CONTRADICTED = "audit/level-contradicted", Unchecked, Warning, Fail,
         "an archive contradicts the stated full backups",
         "The table and the archive disagree on whether a restore needs earlier archives.",
@@ -1805,7 +1829,7 @@ codes! {
     EXTRACT_NO_MATCH = "extract/no-match", Incomplete, Error, Fail,
         "no member matches a path that you asked for",
         "An extraction without that file could be mistaken for a complete one.",
-        "Run `veritar list ARCHIVE` to see the paths of all members. A path starts at the top of the archive, and a pattern such as `'*.pem'` matches in every directory.";
+        "`veritar list` shows the paths of all members. A path starts at the top of the archive, and a pattern such as `'*.pem'` matches in every directory.";
     EXTRACT_REFUSED = "extract/refused", Incomplete, Error, Fail,
         "a member cannot be extracted",
         "The file system of the target cannot hold this member, or writing it could change files outside the target or destroy another member.",
@@ -1833,7 +1857,7 @@ codes! {
     EXTRACT_LEFT_OUT = "extract/left-out", Advice, Warning, Fail,
         "some members have no file of their own in the target directory",
         "As with tar, a later member replaces an earlier one with the same path, and `--strip-components` drops members whose paths are too short. Sockets cannot be restored at all.",
-        "Run `veritar list ARCHIVE` to check whether you need these members.";
+        "Check with `veritar list` whether you need these members.";
 
     LOSS_DATABASE = "loss/database", Incomplete, Warning, Fail,
         "a database of the earlier backups is missing or empty",

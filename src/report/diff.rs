@@ -83,7 +83,7 @@ impl Compared<'_> {
         match self {
             Self::Members(differences) => {
                 let counts = differences.counts();
-                counts.undecided == 0 && counts.same > 0
+                counts.undecided == 0 && counts.unknown == 0 && counts.same > 0
             }
             Self::Content(..) => true,
         }
@@ -97,6 +97,11 @@ impl Compared<'_> {
 pub fn write_diff(out: &mut dyn TextWriter, sides: &ComparedSides<'_>) -> io::Result<()> {
     if let Compared::Members(differences) = &sides.compared {
         differences.iter().try_for_each(|difference| write_difference(out, &difference))?;
+        for unknown in differences.unknown() {
+            if let Difference::Added(member) | Difference::Removed(member) = unknown {
+                writeln!(out, "unknown  {}", shown_path(&member))?;
+            }
+        }
     }
 
     let result = sides.result();
@@ -113,12 +118,13 @@ pub fn write_diff(out: &mut dyn TextWriter, sides: &ComparedSides<'_>) -> io::Re
 
 /// Writes the counts of the summary line, such as `2 added, 1 changed, 40 unchanged`.
 fn write_member_counts(out: &mut dyn Write, counts: &DifferenceCounts, result: DiffResult) -> io::Result<()> {
-    let DifferenceCounts { added, removed, moved, changed, same, undecided, only_listed } = *counts;
+    let DifferenceCounts { added, removed, moved, changed, same, undecided, only_listed, unknown } = *counts;
     let labelled_counts = [
         (added, "added"),
         (removed, "removed"),
         (moved, "moved"),
         (changed, "changed"),
+        (unknown, "unknown (not read on one side)"),
         (undecided.saturating_sub(only_listed), "without a digest to compare (list with --hash sha256)"),
         (only_listed, "listed as unchanged by the incremental archive"),
     ];
@@ -131,7 +137,7 @@ fn write_member_counts(out: &mut dyn Write, counts: &DifferenceCounts, result: D
     match result {
         DiffResult::Same if same == 1 => write!(out, "1 member"),
         DiffResult::Same => write!(out, "{same} members"),
-        DiffResult::Undecided if same == 0 && undecided == 0 => write!(out, "no members to compare"),
+        DiffResult::Undecided if same == 0 && undecided == 0 && unknown == 0 => write!(out, "no members to compare"),
         _ => write!(out, "{same} unchanged"),
     }
 }
@@ -148,20 +154,23 @@ fn write_content_comparison(out: &mut dyn Write, old: &ContentSummary, new: &Con
     }
 }
 
-fn write_difference(out: &mut dyn Write, difference: &Difference<'_>) -> io::Result<()> {
-    let path = |member: &ComparedMember<'_>| match &*member.path {
+fn shown_path(member: &ComparedMember<'_>) -> String {
+    match &*member.path {
         b"" => ".".to_owned(),
         path => listed_name(path),
-    };
+    }
+}
+
+fn write_difference(out: &mut dyn Write, difference: &Difference<'_>) -> io::Result<()> {
     match difference {
-        Difference::Added(new) => writeln!(out, "added    {}", path(new)),
-        Difference::Removed(old) => writeln!(out, "removed  {}", path(old)),
+        Difference::Added(new) => writeln!(out, "added    {}", shown_path(new)),
+        Difference::Removed(old) => writeln!(out, "removed  {}", shown_path(old)),
         Difference::Moved(old, new, properties) => {
-            write!(out, "moved    {} -> {}", path(old), path(new))?;
+            write!(out, "moved    {} -> {}", shown_path(old), shown_path(new))?;
             write_properties(out, old, new, properties)
         }
         Difference::Changed(old, new, properties) => {
-            write!(out, "changed  {}", path(new))?;
+            write!(out, "changed  {}", shown_path(new))?;
             write_properties(out, old, new, properties)
         }
     }

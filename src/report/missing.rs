@@ -4,6 +4,7 @@ use std::io;
 
 use veritar_core::code::{self, Severity};
 use veritar_core::{Finding, escaped_message};
+use veritar_rule::RuleOrigin;
 use veritar_verify::Verification;
 
 use crate::findings::{label, location, write_location, write_message};
@@ -36,6 +37,6 @@ pub(crate) fn write_missing_parts(
 
 /// The user's own rules are left out, because their explanations were written for this moment.
 fn is_missing_part(finding: &Finding) -> bool {
-    let Some((set, _)) = finding.rule.as_ref().and_then(|rule| rule.split_once('#')) else { return false };
-    *finding.code == code::RULE_MISSING && finding.severity > Severity::Info && veritar_rule::is_built_in_product(set)
+    let is_of_product = RuleOrigin::of(finding.rule.as_deref()) == RuleOrigin::Product;
+    *finding.code == code::RULE_MISSING && finding.severity > Severity::Info && is_of_product
 }

@@ -3,8 +3,8 @@
 use std::io;
 
 use veritar_core::code::Severity;
-use veritar_core::{escaped_message, shell_quoted};
-use veritar_rule::{VendorCheck, VendorResult};
+use veritar_core::escaped_message;
+use veritar_rule::{RuleOrigin, VendorCheck, VendorResult};
 use veritar_verify::Verification;
 
 use crate::prose::TextWriter;
@@ -33,9 +33,10 @@ pub(crate) fn write_vendor_command(out: &mut dyn TextWriter, outcome: &Verificat
     let Some(VendorCheck { rules, result: VendorResult::Met }) = &outcome.contents.vendor_check else { return Ok(()) };
     // The vendor's check is no way around the user's own conditions.
     let mut errors = outcome.findings.iter().filter(|finding| finding.severity == Severity::Error);
-    let fails_built_in_rules = errors.any(|error| match error.rule.as_ref().and_then(|rule| rule.split_once('#')) {
-        Some((set, _)) => veritar_rule::is_built_in_product(set),
-        None => outcome.rules.is_empty(),
+    let fails_built_in_rules = errors.any(|error| match RuleOrigin::of(error.rule.as_deref()) {
+        RuleOrigin::Product => true,
+        RuleOrigin::None => outcome.rules.is_empty(),
+        RuleOrigin::OtherBuiltIn | RuleOrigin::Own => false,
     });
     if !fails_built_in_rules {
         return Ok(());
@@ -48,12 +49,10 @@ pub(crate) fn write_vendor_command(out: &mut dyn TextWriter, outcome: &Verificat
              A backup of the images has docker/registry/v2.",
         )?;
     }
-    let Some(options) = &outcome.contents.reading_options else {
+    let Some(command) = outcome.contents.verify_command.clone() else {
         return out
             .prose("", &format!("To apply only the vendor's check, which proves much less, use `--rules {rules}`."));
     };
-    let separator = if outcome.source.starts_with('-') { "-- " } else { "" };
-    let command = format!("veritar verify --rules {rules}{options} {separator}{}", shell_quoted(&outcome.source));
     out.prose("", "To apply only the vendor's check, which proves much less:")?;
-    writeln!(out, "  {}", escaped_message(&command))
+    writeln!(out, "  {}", command.option("--rules", rules))
 }

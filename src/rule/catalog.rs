@@ -63,6 +63,31 @@ pub fn is_built_in_product(id: &str) -> bool {
     id != ARCHIVE_ONLY && !is_vendor_check(id) && file(id).is_some()
 }
 
+/// The author of the rule that a finding names.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum RuleOrigin {
+    /// The finding names no rule.
+    None,
+    /// A built-in rule set for a product.
+    Product,
+    /// The check from the vendor's manual, or another built-in rule set that describes no product.
+    OtherBuiltIn,
+    /// A rule file of the user.
+    Own,
+}
+
+impl RuleOrigin {
+    /// `rule` has the form `set#rule`.
+    pub fn of(rule: Option<&str>) -> Self {
+        match rule.and_then(|rule| rule.split_once('#')) {
+            None => Self::None,
+            Some((set, _)) if is_built_in_product(set) => Self::Product,
+            Some((set, _)) if file(set).is_some() => Self::OtherBuiltIn,
+            Some(_) => Self::Own,
+        }
+    }
+}
+
 /// Derives the identifier of a user's rule set from a name. It is never that of a built-in rule set or product, which
 /// the user's set would replace.
 pub fn own_rule_set_id(name: &str) -> String {

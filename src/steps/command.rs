@@ -1,6 +1,6 @@
 //! Defines the commands of a restore, and spells them for bash.
 
-use veritar_core::shell_quoted;
+use veritar_core::{PrintedCommand, shell_quoted};
 
 use crate::reading::{Reading, without_leading_dash};
 
@@ -128,7 +128,9 @@ impl Command {
             Self::CopyDirectory { backup, target } => {
                 vec![create_directory(target), format!("cp -a {}/. {}", quoted(backup), quoted(target))]
             }
-            Self::Verify { directory, reading } => vec![format!("veritar verify {}{reading}", quoted(directory))],
+            Self::Verify { directory, reading } => {
+                vec![reading.add_to(PrintedCommand::new("verify").shell_text(quoted(directory))).to_string()]
+            }
             Self::CopySqliteLogs { backup, target } => {
                 let (log, target) = (format!("{}\"$log\"", quoted(backup)), quoted(target));
                 let copy = format!("if test -e {log}; then cp {log} {target}/; fi");
@@ -140,14 +142,16 @@ impl Command {
             }
             Self::CopyDownload { file, target } => vec![format!("cp {} {}", quoted(file), quoted(target))],
             Self::LoadDump { dump, database, reading, client } => {
-                let name = database.as_ref().map(|name| format!(" --database {name}")).unwrap_or_default();
+                let script = PrintedCommand::new("restore-script").shell_text(quoted(dump));
+                let script =
+                    script.shell_text(database.as_ref().map(|name| format!("--database {name}")).unwrap_or_default());
                 let mut lines = vec![PIPEFAIL.to_owned()];
                 let mut receiver = format!("{} {}", client.program(), client.arguments().join(" "));
                 if *client == Client::Psql {
                     lines.push(CHOOSE_POSTGRES_USER.to_owned());
                     receiver.insert_str(0, "$as ");
                 }
-                lines.push(format!("veritar restore-script {}{name}{reading} |\n  {receiver}", quoted(dump)));
+                lines.push(format!("{} |\n  {receiver}", reading.add_to(script)));
                 lines
             }
             Self::LoadSqlite { dump, file } => vec![
@@ -182,7 +186,8 @@ impl Extraction {
         if sources.len() > 1 {
             sources.insert(1, "--increments".to_owned());
         }
-        format!("veritar extract {} --to {}{}", sources.join(" "), quoted(&self.target), self.reading)
+        let command = PrintedCommand::new("extract").shell_text(sources.join(" "));
+        self.reading.add_to(command.flag("--to").shell_text(quoted(&self.target))).to_string()
     }
 }
 

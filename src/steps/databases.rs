@@ -7,7 +7,7 @@ use std::cmp::Reverse;
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::Path;
 
-use veritar_core::{base_name_str, escaped_short, shell_quoted};
+use veritar_core::{PrintedCommand, base_name_str, escaped_short, shell_quoted};
 use veritar_history::document::{ArchiveRecord, Database, DatabaseKind, DumpScope};
 use veritar_history::stable_path;
 
@@ -189,9 +189,10 @@ fn built_in(dump: &Dump) -> Step {
 
 fn repeated_accounts(dump: &Dump) -> Step {
     let path = shell_quoted(&dump.member_path);
+    let audit = PrintedCommand::new("audit").path(&dump.member_path);
     Step {
         action: format!("Do not load {path}, because an earlier step has restored the accounts"),
-        needs: vec![format!("if it is from another server, or also has data, `veritar audit {path}` prints its steps")],
+        needs: vec![format!("if it is from another server, or also has data, `{audit}` prints its steps")],
         ..Step::default()
     }
 }

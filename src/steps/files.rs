@@ -43,14 +43,14 @@ fn needs(archives: &[&ArchiveRecord], options: &UserOptions) -> Vec<String> {
         let packaging = archive.packaging();
         packaging.is_encrypted() || packaging.is_directory() || archive.databases.iter().any(|dump| dump.is_packed)
     };
-    if let Some(option) = options.unrepeatable_secret
+    if let Some(option) = options.opening.unrepeatable_secret
         && archives().any(may_need_secret)
     {
         needs.push(format!("the passphrase; add your `{option}` to each command of veritar, as it is not shown here"));
-    } else if options.secrets.is_empty() && archives().any(needs_passphrase) {
+    } else if options.opening.secret_files.is_empty() && archives().any(needs_passphrase) {
         needs.push("the passphrase; veritar asks for it, unless you add `--passphrase-file FILE`".to_owned());
     }
-    if options.secrets.is_empty() && archives().any(needs_secret_key) {
+    if options.opening.secret_files.is_empty() && archives().any(needs_secret_key) {
         needs.push("the secret key; add `--secret-key FILE`".to_owned());
     }
     if archives().any(|archive| is_web(&archive.source)) {

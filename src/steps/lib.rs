@@ -37,7 +37,7 @@ pub use reading::{
     Reading, UserOptions, accepted_findings, is_remote, is_unauthenticated, is_web, needs_passphrase, needs_secret_key,
     without_leading_dash,
 };
-pub use rescue::{flaws, rescue, severity_options};
+pub use rescue::{command_for, flaws, rescue, rescue_of, severity_options};
 pub use series::SeriesRestore;
 
 /// A step of a restore. One without commands is an instruction for the user.

@@ -1,9 +1,7 @@
 //! Finds the options that veritar needs to read a backup again as the audit has read it.
 
-use std::fmt;
-
 use veritar_core::code::{self, Code};
-use veritar_core::{OpensslOptions, Protection};
+use veritar_core::{Opening, PrintedCommand, Protection};
 use veritar_history::document::{ArchiveRecord, Overall};
 use veritar_io::ObjectUrl;
 
@@ -12,16 +10,10 @@ use crate::rescue::flaws;
 /// The user's options that the steps repeat.
 #[derive(Debug, Clone, Default)]
 pub struct UserOptions {
-    /// The quoted options that name files with secrets. If there are none, veritar asks for the passphrase.
-    pub secrets: String,
+    /// The options that have opened the archives. Without secrets, veritar asks for the passphrase.
+    pub opening: Opening,
     /// The quoted path of the passphrase file, for programs that take only one. It is `None` if there are several.
     pub only_passphrase_file: Option<String>,
-    /// An option that has supplied a passphrase, but whose value is secret itself or will be gone.
-    pub unrepeatable_secret: Option<&'static str>,
-    /// The values of `--limit`.
-    pub limits: Vec<String>,
-    /// The value of `--openssl-enc`.
-    pub openssl: Option<OpensslOptions>,
     /// The codes that the user has set to less than an error.
     pub lowered: Vec<&'static Code>,
     /// The quoted options that choose rules and the content to check.
@@ -33,10 +25,7 @@ pub struct UserOptions {
 pub struct Reading {
     /// The codes that are only warnings.
     pub accepted: Vec<&'static Code>,
-    secrets: String,
-    limits: Vec<String>,
-    openssl: Option<OpensslOptions>,
-    allows_unauthenticated: bool,
+    opening: Opening,
 }
 
 impl Reading {
@@ -44,7 +33,7 @@ impl Reading {
     pub(crate) fn of(archives: &[&ArchiveRecord], options: &UserOptions) -> Self {
         let findings = || archives.iter().flat_map(|archive| &archive.findings);
         let occurs = |code: &&Code| findings().any(|finding| finding.code == code.id);
-        let mut reading = Self { limits: options.limits.clone(), openssl: options.openssl, ..Self::default() };
+        let mut reading = Self { opening: options.opening.without_secrets(), ..Self::default() };
         let flaws = archives.iter().copied().filter_map(flaws).flatten();
         for code in options.lowered.iter().copied().filter(occurs).chain(flaws) {
             reading.accept(code);
@@ -55,35 +44,21 @@ impl Reading {
     /// Like [`Self::of`], for input that may be encrypted.
     pub(crate) fn decrypting(archives: &[&ArchiveRecord], options: &UserOptions) -> Self {
         let allows_unauthenticated = archives.iter().copied().any(is_unauthenticated);
-        Self { secrets: options.secrets.clone(), allows_unauthenticated, ..Self::of(archives, options) }
+        // The needs of a step say which secret to supply.
+        let opening = Opening { allows_unauthenticated, unrepeatable_secret: None, ..options.opening.clone() };
+        Self { opening, ..Self::of(archives, options) }
     }
 
-    /// Returns only the options that open an archive.
-    pub(crate) fn opening(archive: &ArchiveRecord, options: &UserOptions) -> Self {
-        Self { accepted: Vec::new(), ..Self::decrypting(&[archive], options) }
+    /// Adds the options to `command`.
+    pub(crate) fn add_to(&self, command: PrintedCommand) -> PrintedCommand {
+        let severities = self.accepted.iter().map(|code| format!("{}=warning", code.id));
+        command.opening(&self.opening).options("--severity", severities)
     }
 
     pub(crate) fn accept(&mut self, code: &'static Code) {
         if !self.accepted.contains(&code) {
             self.accepted.push(code);
         }
-    }
-}
-
-/// Formats the options for bash, each after a space.
-impl fmt::Display for Reading {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        if !self.secrets.is_empty() {
-            write!(f, " {}", self.secrets)?;
-        }
-        if let Some(options) = self.openssl {
-            write!(f, " --openssl-enc '{options}'")?;
-        }
-        if self.allows_unauthenticated {
-            f.write_str(" --allow-unauthenticated")?;
-        }
-        self.limits.iter().try_for_each(|limit| write!(f, " --limit {}", veritar_core::shell_quoted(limit)))?;
-        self.accepted.iter().try_for_each(|code| write!(f, " --severity {}=warning", code.id))
     }
 }
 

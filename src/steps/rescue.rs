@@ -1,21 +1,12 @@
 //! Decides what a backup that does not pass is still good for.
 
 use veritar_core::code::{self, Code, Severity};
-use veritar_core::{Area, FindingKind, shell_quoted};
+use veritar_core::{Area, FindingKind, Opening, PrintedCommand, Rescue, shell_quoted};
 use veritar_history::cluster::{AuditedArchive as _, doubts_only_completeness, irregular_end};
 use veritar_history::document::{ArchiveRecord, Finding, Overall};
+use veritar_io::ObjectUrl;
 
-use crate::reading::{Reading, UserOptions, without_leading_dash};
-
-/// These errors show that a file has no data at all.
-const NO_DATA: [&Code; 6] = [
-    &code::SOURCE_EMPTY,
-    &code::SOURCE_NO_ARCHIVE,
-    &code::TAR_NO_FILES,
-    &code::MANGLED_PAGE,
-    &code::MANGLED_JSON,
-    &code::MANGLED_POINTER,
-];
+use crate::reading::{UserOptions, is_unauthenticated, is_web, needs_secret_key, without_leading_dash};
 
 fn errors(archive: &ArchiveRecord) -> impl Iterator<Item = &Finding> {
     archive.problems().filter(|finding| finding.severity == Severity::Error && !doubts_only_completeness(finding))
@@ -62,23 +53,38 @@ pub fn rescue(archive: &ArchiveRecord, options: &UserOptions) -> Option<String> 
         });
     }
     let codes: Vec<&Code> = errors(archive).map(Finding::known_code).collect();
-    if archive.bytes == 0 || (!codes.is_empty() && codes.iter().all(|code| NO_DATA.contains(code))) {
+    if archive.bytes == 0 || Rescue::is_hopeless(&codes) {
         return None;
     }
-    let path = shell_quoted(&without_leading_dash(&archive.source));
-    let reading = Reading::opening(archive, options);
-    let is_damage_to_file = |code: &&Code| code.is_fixed() && code.kind() == FindingKind::Damaged;
+    let rescue = rescue_of(archive).unwrap_or(Rescue::Salvage);
+    let opening = Opening { allows_unauthenticated: is_unauthenticated(archive), ..options.opening.clone() };
+    let command = rescue.complete(command_for(rescue.subcommand(), &archive.source), &archive.source, &opening);
     Some(if archive.packaging().is_directory() {
-        format!("copy the other files from {path}")
+        format!("copy the other files from {}", shell_quoted(&without_leading_dash(&archive.source)))
     } else if codes.contains(&&code::MANGLED_ENCODING) {
-        format!("`veritar verify {path}{reading}` says whether the conversion can be undone")
-    } else if codes.iter().any(is_damage_to_file) {
-        format!("`veritar repair {path} --to NEW_FILE{reading}` saves the most")
+        let verify = command_for("verify", &archive.source).opening(&opening);
+        format!("`{verify}` says whether the conversion can be undone")
     } else if codes == [&code::SQL_MESSAGE] {
-        format!(
-            "run `veritar extract {path} --to DIRECTORY --salvage{reading}`, delete the message from the dump, and audit that"
-        )
+        format!("run `{command}`, delete the message from the dump, and audit that")
     } else {
-        format!("`veritar extract {path} --to DIRECTORY --salvage{reading}` saves the most")
+        format!("`{command}` saves the most")
     })
+}
+
+/// Chooses how to save the data of an archive whose file is damaged.
+pub fn rescue_of(archive: &ArchiveRecord) -> Option<Rescue> {
+    let counts = |finding: &&Finding| finding.severity == Severity::Error || finding.code == code::SOURCE_REPAIRABLE.id;
+    let codes: Vec<&Code> = archive.problems().filter(counts).map(Finding::known_code).collect();
+    Rescue::choose(&codes, archive.entries, needs_secret_key(archive)).filter(|_| !archive.packaging().is_directory())
+}
+
+/// Starts a command for the archive that a report calls `source`.
+pub fn command_for(subcommand: &'static str, source: &str) -> PrintedCommand {
+    let command = PrintedCommand::new(subcommand);
+    // A report does not say whether the URL had a secret.
+    if ObjectUrl::parse(source).is_some() && is_web(source) {
+        command.url_without_secret(source)
+    } else {
+        command.path(source)
+    }
 }

@@ -102,6 +102,10 @@ impl ReadArchive {
         let applied = applied_rule_sets(&evaluation, options);
         if let Some(mut restored) = restored {
             restored.add_others(std::mem::take(&mut self.other_chains));
+            if verified.has_several_passphrases {
+                let message = "no single passphrase opens all files of the newest chain";
+                evaluation.findings.push(Finding::new(&code::OPENPGP_SEVERAL_PASSPHRASES, Location::whole(), message));
+            }
             add_restored_chain(restored, &mut structure, &mut evaluation);
         }
 
@@ -119,6 +123,7 @@ impl ReadArchive {
                 && options.severities.get(&code::RULES_NONE).is_none(),
         };
         let mut relaxed_checks = RelaxedChecks::new(options);
+        let condition = self.read_outcome.condition();
         let mut ungraded = self.take_findings(&verified, &mut evaluation, options);
         if self.read_outcome.is_directory {
             // The files of a directory have no order.
@@ -131,11 +136,8 @@ impl ReadArchive {
             ungraded.retain(|finding| finding.code != &code::RULE_SHRUNK);
         }
         let (required_paths, missing) =
-            verified.survey.as_ref().map(|survey| survey.check_required()).unwrap_or_default();
-        let has_errors = ungraded.iter().any(|finding| finding.severity == Severity::Error);
-        if facts.is_complete || !has_errors {
-            ungraded.extend(missing);
-        }
+            verified.survey.as_ref().map(|survey| survey.check_required(condition)).unwrap_or_default();
+        ungraded.extend(missing);
         if let Some(split) = &self.split {
             split.explain(&mut ungraded);
         }
@@ -218,7 +220,7 @@ impl ReadArchive {
             policy,
             required_paths,
             vendor_check: evaluation.vendor_check,
-            reading_options: None,
+            verify_command: None,
             unapplied_rules: evaluation.unapplied_rules,
             has_encrypted_members: verified.has_encrypted_members,
             overview: verified.survey.and_then(|survey| survey.into_overview()),

@@ -5,7 +5,7 @@
 use std::ops::{Deref, DerefMut};
 
 use veritar_core::code::Severity;
-use veritar_core::{FindingCounts, to_u64};
+use veritar_core::{FindingCounts, PrintedCommand, to_u64};
 use veritar_history::document::Database;
 use veritar_history::{Facts, Packaging};
 use veritar_rule::VendorCheck;
@@ -47,8 +47,8 @@ pub struct Contents {
     pub required_paths: usize,
     /// Whether a backup of UCP or DTR meets the check in the vendor's manual.
     pub vendor_check: Option<VendorCheck>,
-    /// The options with which a suggested command opens the archive, each after a space. Only `veritar verify` sets it.
-    pub reading_options: Option<String>,
+    /// The command that verifies the archive again, without options for rules. Only `veritar verify` sets it.
+    pub verify_command: Option<PrintedCommand>,
     /// Describes the rules that the user may expect, but that did not apply.
     pub unapplied_rules: Vec<String>,
     /// Whether any member is encrypted by itself.

@@ -101,7 +101,7 @@ fn a_total_loss_needs_evidence() {
         r#"{DUMP}
         dump 9000 > whole; gzip < whole > b/db.sql.gz; truncate -s 20000 b/db.sql.gz
         veritar audit b > report || grep '^A restore loses' report | cut -d '`' -f 2 > command
-        bash command &> log || gzip -dc NEW_FILE > saved; cmp -n 50000 saved whole
+        bash command &> log || cmp -n 50000 restored-db/VERITAR-DAMAGED/db.sql whole
         : > b/db.sql.gz; veritar audit b > report || true; grep -q 'loses everything' report"#
     ));
 }

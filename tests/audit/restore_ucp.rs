@@ -158,7 +158,7 @@ fn a_damaged_or_incomplete_archive_is_never_restored() {
         return;
     }
     for (change, rescue) in [
-        ("truncate -s 30000 ucp.tar", "`veritar repair "),
+        ("truncate -s 30000 ucp.tar", " --salvage`"),
         (
             "mkdir u; tar -xpf ucp.tar -C u; rm u/ucp-controller-server-certs/key.pem; tar -cf ucp.tar -C u .",
             "`veritar extract ",

@@ -62,7 +62,7 @@ fn the_suggested_command_salvages_the_file_that_is_kept() {
         "NO_COLOR=1 script -qc 'stty cols 80 rows 24; {BACKUP} -- head -c 5000 data.tgz' /dev/null > screen
         tr -s '\r\n ' ' ' < screen > shown
         $(grep -o 'veritar extract [^`]*' shown | head -1) || true
-        cmp first restored/first"
+        cmp first restored-*/first"
     ));
 }
 

@@ -5,6 +5,7 @@
 #![expect(clippy::unwrap_used, clippy::panic, reason = "tests fail by panicking")]
 #![expect(unreachable_pub, reason = "the modules of a test program are not exported")]
 
+mod advice;
 mod agreement;
 mod audit_options;
 mod backup_options;

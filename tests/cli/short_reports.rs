@@ -229,7 +229,7 @@ fn advice_for_a_path_into_an_inner_archive_can_be_followed() {
     for (arguments, exit_code, hint) in [
         ("--exclude 'in.tgz!etc/app.yml'", 2, "leave out its name"),
         ("top", 1, "one command for each archive"),
-        ("--salvage; diff -r etc out/etc", 0, "veritar cat"),
+        ("--salvage; diff -r etc out/etc", 0, "only the outer archive"),
     ] {
         shell.fails(&format!("veritar extract o.tar --to out 'in.tgz!etc' {arguments}"), exit_code, &[hint]);
     }

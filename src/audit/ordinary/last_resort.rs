@@ -1,10 +1,10 @@
 //! Says what a restore of a series loses, and finds the best restore if no backup passes.
 
 use veritar_core::code::{self, Severity};
-use veritar_core::{counted, human_duration, shell_quoted, to_u64};
+use veritar_core::{PrintedCommand, counted, human_duration, restored_directory, to_u64};
 use veritar_history::document::ArchiveRecord;
 use veritar_history::name_before_rejection;
-use veritar_steps::rescue;
+use veritar_steps::{command_for, rescue};
 
 use super::{Backup, Condition, Series};
 use crate::options::AuditOptions;
@@ -63,7 +63,7 @@ impl Series {
         let mut failing = chain.iter().rev().filter(|link| !link.passes());
         loss.remarks.extend(failing.find_map(|link| describe_flaws(records.get(link.record?)?)));
         let mut newer = self.existing().rev().take_while(|backup| backup.path != last.path);
-        loss.remarks.extend(newer.find_map(|backup| offer_newer(backup, records)));
+        loss.remarks.extend(newer.find_map(|backup| offer_newer(backup, records, options)));
         Some(loss.to_string())
     }
 
@@ -78,10 +78,7 @@ impl Series {
                 [only] => only.clone(),
                 several => format!("{} members", several.len()),
             };
-            let archive = shell_quoted(&backup.path);
-            return Some(format!(
-                "the content of {members}; `veritar extract {archive} --to DIRECTORY` returns the rest"
-            ));
+            return Some(format!("the content of {members}; `{}` returns the rest", extraction(backup, options)));
         }
         if self.existing().any(|backup| matches!(backup.condition, Condition::Unchecked(_))) {
             return None;
@@ -104,12 +101,17 @@ impl Series {
         }
         Some(match self.existing().rfind(|backup| backup.condition == Condition::Intact) {
             Some(intact) => format!(
-                "all but the files in the intact archives; extract each, as with `veritar extract {} --to DIRECTORY`",
-                shell_quoted(&intact.path)
+                "all but the files in the intact archives; extract each, as with `{}`",
+                extraction(intact, options)
             ),
             None => "everything, because no backup can be restored".to_owned(),
         })
     }
+}
+
+fn extraction(backup: &Backup, options: &AuditOptions) -> PrintedCommand {
+    let command = command_for("extract", &backup.path).option("--to", restored_directory(&backup.path));
+    command.opening(&options.series.repeated.opening)
 }
 
 fn is_restorable(backup: &Backup) -> bool {
@@ -121,11 +123,11 @@ fn begins_with_full_backup(chain: &[&Backup]) -> bool {
 }
 
 /// Says how to restore a newer `backup` instead, if it is only flawed.
-fn offer_newer(backup: &Backup, records: &[ArchiveRecord]) -> Option<String> {
+fn offer_newer(backup: &Backup, records: &[ArchiveRecord], options: &AuditOptions) -> Option<String> {
     let was_rejected = name_before_rejection(&backup.path).is_some();
     if was_rejected && backup.is_only_flawed {
-        let path = shell_quoted(&backup.path);
-        return Some(format!("A newer backup is only flawed, and `veritar audit {path}` has its steps"));
+        let audit = command_for("audit", &backup.path).opening(&options.series.repeated.opening);
+        return Some(format!("A newer backup is only flawed, and `{audit}` has its steps"));
     }
     if was_rejected || backup.passes() {
         return None;

@@ -2,7 +2,7 @@
 
 use jiff::{SignedDuration, Timestamp};
 use veritar_core::code::{self, Severity};
-use veritar_core::{Container, counted_as, escaped_short, shell_quoted};
+use veritar_core::{Container, PrintedCommand, counted_as, escaped_short};
 use veritar_history::document::{ChainPosition, Policy, Receipt, RunFinding};
 use veritar_history::{ArchivedFiles, ChainLink, Level, MemberHashes};
 use veritar_verify::Verification;
@@ -214,18 +214,20 @@ pub(super) fn report_waiting_archives(
     }
 
     if last_full.is_none_or(|full| receipt.created.duration_since(full.created) > MAX_USUAL_CHAIN) {
-        receipt.add_warning(RunFinding::retention("no full backup", format!(
-            "no archive is deleted, because the series has no recent full backup; {START_CHAIN}; if you know that an \
-             archive is full, run `veritar series {} --full ARCHIVE`",
-            shell_quoted(&directory.path().to_string_lossy())
-        )));
+        receipt.add_warning(RunFinding::retention(
+            "no full backup",
+            format!(
+                "no archive is deleted, because the series has no recent full backup; {START_CHAIN}; {}",
+                confirmation(receipt, directory)
+            ),
+        ));
     }
 }
 
 /// Says how the user can state that the archive of `receipt` is a full backup.
 fn confirmation(receipt: &Receipt, directory: &TargetDirectory) -> String {
-    let [directory, archive] = [&*directory.path().to_string_lossy(), &receipt.archive].map(shell_quoted);
-    format!("if this archive is a full backup, run `veritar series {directory} --full {archive}`")
+    let command = PrintedCommand::new("series").path(directory.path()).option("--full", &receipt.archive);
+    format!("if this archive is a full backup, run `{command}`")
 }
 
 /// Returns the files of the tars that the command has written. If veritar has packed the archive, those are members.

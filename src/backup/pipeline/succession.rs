@@ -2,7 +2,7 @@
 //!
 //! The *secrets* of a backup are the passphrases and keys that are needed to restore it.
 
-use veritar_core::{KnownSecrets, Secret, escaped_path, escaped_short};
+use veritar_core::{KnownSecrets, PrintedCommand, Secret, escaped_short};
 use veritar_history::document::{ChainPosition, DatabaseIdentity, Overall, Receipt, RunFinding, last_without_baseline};
 use veritar_history::{Baseline, Census, ItemChoices, Level, Sighting};
 use veritar_verify::{BackupSurvey, Request, SurveyRequest, Verification, verify_with_facts};
@@ -216,16 +216,15 @@ pub(super) fn identify_secrets(
     }
     if let Some(archive) = comparison.changed_since {
         let archive = escaped_short(archive.as_bytes());
-        let name = escaped_short(series.id.name.as_bytes());
+        let accept = PrintedCommand::new("series").path(options.target.path()).option("--accept", &series.id.name);
         let change = match &options.encoding.encryption {
             Some(_) => format!("the passphrase or key of this backup does not open {archive}"),
             None => format!("this backup is not encrypted, but {archive} is"),
         };
         receipt.add_warning(RunFinding::retention(format!("secret of {archive}"), format!(
             "{change}; if the change is intended, keep the old secret as long as you need the earlier archives, and run \
-             `veritar series {} --accept {name}`; otherwise correct it now, because veritar keeps only the newest archive \
-             with the old secret",
-            escaped_path(&options.target.path())
+             `{accept}`; otherwise correct it now, because veritar keeps only the newest archive \
+             with the old secret"
         )));
     }
     Ok(())

@@ -5,7 +5,7 @@
 use std::collections::BTreeSet;
 use std::path::Path;
 
-use veritar_core::{escaped_message, escaped_path, shell_quoted};
+use veritar_core::{PrintedCommand, escaped_message, escaped_path};
 use veritar_history::document::RunFinding;
 use veritar_verify::{has_archive_suffix, par2_base};
 
@@ -46,12 +46,10 @@ impl StoredReceipts {
         let held =
             all_held.find(|name| self.lacks_receipt(name) && (self.has_file(name) || self.may_be_in_chain(name)))?;
         Some(format!(
-            "{} is on hold, but has no valid receipt that says which archives it builds on; restore {}, or run \
-             `veritar series {} --release {}`",
+            "{} is on hold, but has no valid receipt that says which archives it builds on; restore {}, or run `{}`",
             escaped_path(&directory.join(held)),
             escaped_message(&names::receipt(held)),
-            escaped_message(&shell_quoted(&directory.to_string_lossy())),
-            escaped_message(&shell_quoted(held)),
+            PrintedCommand::new("series").path(directory).option("--release", held),
         ))
     }
 

@@ -28,7 +28,7 @@ use jiff::SignedDuration;
 use jiff::tz::TimeZone;
 use schemars::JsonSchema;
 use serde::Serialize;
-use veritar_core::{escaped_path, shell_quoted};
+use veritar_core::{PrintedCommand, escaped_path};
 use veritar_history::document::{Jobs, Overall, Receipt, SeriesDecisions, SeriesId, Tool, is_origin};
 use veritar_history::{AgeLimit, Baseline, Grouping, Loss, SeriesPosition, SeriesTable, in_order, short_name};
 use veritar_report::schema_of;
@@ -278,8 +278,8 @@ impl Status {
             let problem = format!(
                 "{path} has no receipts of backups, and its subdirectories are not searched; check that this is the \
                  directory that `veritar backup` writes to{mounted}, or check the archives of other programs with \
-                 `veritar verify {}`",
-                shell_quoted(&path)
+                 `{}`",
+                PrintedCommand::new("verify").path(&path)
             );
             self.add_problem(Overall::Inconclusive, problem);
         } else if series.is_empty() && expected.series.is_empty() {

@@ -4,7 +4,7 @@
 
 use std::io::{self, Write};
 
-use veritar_core::{counted, counted_as, escaped_short, human_bytes, shell_quoted};
+use veritar_core::{PrintedCommand, counted, counted_as, escaped_short, human_bytes};
 use veritar_history::document::Overall;
 use veritar_report::{TextWriter, styled_verdict, write_row};
 
@@ -127,7 +127,7 @@ fn detail_rows(series: &Series, has_namesake: bool) -> Vec<(&'static str, String
         rows.push(("other job", format!("last wrote {archive}")));
     }
     for WiderArchive { archive, omissions } in &jobs.wider_archives {
-        let accept = format!("veritar series {} --accept {}", shell_quoted(&series.folder), shell_quoted(&series.name));
+        let accept = PrintedCommand::new("series").path(&series.folder).option("--accept", &series.name);
         rows.push((
             "wider",
             format!(
@@ -156,8 +156,8 @@ fn detail_rows(series: &Series, has_namesake: bool) -> Vec<(&'static str, String
             if series.failures_since > 1 { format!(" ({} since then)", series.failures_since) } else { String::new() };
         rows.push(("failed", format!("{}{since}: {error}", ago(run.age_seconds))));
         if series.last_good.is_none() && series.ended.is_none() {
-            let [directory, name] = [&series.folder, &series.name].map(|word| shell_quoted(word));
-            rows.push(("next", format!("if this job was a mistake, run `veritar series {directory} --end {name}`")));
+            let end = PrintedCommand::new("series").path(&series.folder).option("--end", &series.name);
+            rows.push(("next", format!("if this job was a mistake, run `{end}`")));
         }
     }
     rows

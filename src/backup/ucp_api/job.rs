@@ -10,7 +10,7 @@
 use std::io::Write;
 use std::time::{Duration, Instant};
 
-use veritar_core::escaped_path;
+use veritar_core::{PrintedCommand, escaped_path};
 
 use super::api::{self, Api, ApiError, BackupInfo, BackupRequest, ErrorKind, LIST_PATH, backup_path};
 use super::own_copy::OwnCopy;
@@ -208,9 +208,10 @@ impl BackupJob<'_> {
             return Err(refused("UCP reports that its encryption is not as requested, so check it there"));
         }
 
+        let verify = PrintedCommand::new("verify").path(&remote_path);
         let Some(path) = self.options.local_path(file_name) else {
             return Err(refused(&format!(
-                "run `veritar verify {remote_path}` on that node, or mount the directory here and set --collect"
+                "run `{verify}` on that node, or mount the directory here and set --collect"
             )));
         };
         // On a network file system, the file can appear here some time after UCP has written it.
@@ -223,8 +224,7 @@ impl BackupJob<'_> {
             }
             if start.elapsed() >= self.options.timing.file_delay {
                 return Err(refused(&format!(
-                    "{} does not exist, so check that --collect is the same directory, or run `veritar verify \
-                     {remote_path}` on that node",
+                    "{} does not exist, so check that --collect is the same directory, or run `{verify}` on that node",
                     escaped_path(&path)
                 )));
             }

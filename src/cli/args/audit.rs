@@ -13,7 +13,7 @@ use veritar_rule::is_vendor_check;
 use veritar_verify::VerifyOptions;
 
 use super::archive_path::path_parser;
-use super::secrets::{only_passphrase_file, typed_secret_options};
+use super::secrets::only_passphrase_file;
 use super::selection::SelectionArgs;
 use super::values::{duration, parse_partition};
 use super::{CheckArgs, ItemArgs, ReadArgs, ReportArgs, SearchArgs};
@@ -309,10 +309,6 @@ pub(crate) fn repeated_options(
     tables: &SeriesTables,
 ) -> UserOptions {
     let keys = &reading.keys;
-    let unrepeatable = [
-        keys.passphrase_command.as_ref().and(Some("--passphrase-command")),
-        keys.passphrase_fd.and(Some("--passphrase-fd")),
-    ];
     // `veritar restore` runs its steps in another directory.
     let located =
         |value: &Path| shell_quoted(&value.canonicalize().unwrap_or_else(|_| value.to_owned()).to_string_lossy());
@@ -323,10 +319,8 @@ pub(crate) fn repeated_options(
     rules.extend(checks.skip_content.iter().map(|glob| format!("--skip-content {}", shell_quoted(glob))));
     let mut options = UserOptions {
         rules,
-        secrets: typed_secret_options(keys),
+        opening: reading.opening(),
         only_passphrase_file: only_passphrase_file(keys),
-        unrepeatable_secret: unrepeatable.into_iter().flatten().next(),
-        limits: reading.effort.limit.clone(),
         ..options_to_repeat(verifying)
     };
     options.lowered.extend(tables.iter().flat_map(SeriesTable::lowered_codes));

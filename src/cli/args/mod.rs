@@ -28,7 +28,9 @@ use std::path::PathBuf;
 use std::sync::Arc;
 
 use clap::{Args as ClapArgs, ValueEnum};
+use veritar_core::{Opening, PrintedCommand};
 use veritar_history::{AcceptedLoss, GroupRule, Grouping, ItemChoices, SeriesTable, SeriesTables};
+use veritar_io::ArchivePath;
 
 use super::terminal::json_layout::JsonLayout;
 use super::terminal::output::When;
@@ -72,6 +74,24 @@ pub(crate) struct ReadArgs {
     pub(crate) allow_unauthenticated: bool,
     #[command(flatten)]
     pub(crate) effort: RunArgs,
+}
+
+impl ReadArgs {
+    /// Returns the options that a printed command needs to open the same archives.
+    pub(crate) fn opening(&self) -> Opening {
+        Opening {
+            openssl: self.effort.openssl_enc.as_ref().and_then(|options| options.parse().ok()),
+            allows_unauthenticated: self.allow_unauthenticated,
+            limits: self.effort.limit.clone(),
+            ..secrets::opening_with_secrets(&self.keys)
+        }
+    }
+
+    /// Starts a printed command that reads `archive` as this run has read it.
+    pub(crate) fn command(&self, subcommand: &'static str, archive: &ArchivePath) -> PrintedCommand {
+        let command = archive.add_to(PrintedCommand::new(subcommand)).opening(&self.opening());
+        command.options("--certificate", &self.certificate).options("--inside", &self.inside)
+    }
 }
 
 #[derive(Debug, Clone, Copy, ClapArgs)]

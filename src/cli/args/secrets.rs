@@ -13,7 +13,8 @@ use std::sync::{Mutex, MutexGuard, PoisonError};
 use tracing::debug;
 use veritar_audit::JOB_FILES;
 use veritar_core::{
-    ExpectedEncryption, Secret, SecretProvider, before_secret, decode_text, escaped, escaped_path, shell_quoted,
+    ExpectedEncryption, Opening, Secret, SecretProvider, before_secret, decode_text, escaped, escaped_path,
+    shell_quoted,
 };
 use veritar_envelope::{has_age_identity, has_secret_key};
 use veritar_history::document::SecretOptions;
@@ -359,16 +360,26 @@ pub(crate) fn restore_options(typed: &SecretArgs) -> SecretOptions {
     SecretOptions { decrypt: decrypt.join(" "), unlock: unlock.join(" ") }
 }
 
-/// Returns the options that name the user's own files with passphrases and keys, for commands that the user will copy.
-/// Pipes and the secrets of a job are left out, because they will be gone by then.
-pub(crate) fn typed_secret_options(typed: &SecretArgs) -> String {
-    let mut options = Vec::new();
+/// Returns the options with which a printed command gets the same secrets. Pipes and the secrets of a job cannot be
+/// repeated, because they will be gone by then.
+pub(super) fn opening_with_secrets(typed: &SecretArgs) -> Opening {
+    let mut opening = Opening::default();
     for (option, paths) in [("--passphrase-file", &typed.passphrase_file), ("--secret-key", &typed.secret_key)] {
-        for path in paths.iter().filter(|path| is_lasting(path)) {
-            options.push(format!("{option} {}", shell_quoted(&path.to_string_lossy())));
+        for path in paths {
+            if is_lasting(path) {
+                opening.secret_files.push((option, path.clone()));
+            } else {
+                opening.unrepeatable_secret = Some(option);
+            }
         }
     }
-    options.join(" ")
+    let other_sources = [
+        typed.passphrase_command.as_ref().and(Some("--passphrase-command")),
+        typed.passphrase_fd.and(Some("--passphrase-fd")),
+        typed.passphrase_credential.as_ref().and(Some("--passphrase-file")),
+    ];
+    opening.unrepeatable_secret = other_sources.into_iter().flatten().next().or(opening.unrepeatable_secret);
+    opening
 }
 
 /// Returns the quoted path of the passphrase file, if there is exactly one and the restore steps can name it.

@@ -4,11 +4,10 @@
 use std::ffi::OsString;
 use std::io::{self, IsTerminal as _};
 use std::path::Path;
+use veritar_core::{PrintedCommand, without_url_secrets};
 
 use clap::error::{ContextKind, ContextValue, ErrorKind};
 use clap::{Arg, Command};
-
-use crate::cli::terminal::url_secrets::without_url_secrets;
 
 /// Names that other programs have for a command, and what to run instead.
 const COMMANDS: [(&[&str], &str); 6] = [
@@ -39,12 +38,8 @@ pub(crate) fn with_suggestion(mut error: clap::Error, words: &[OsString], all: &
             || Path::new(&command).exists().then_some("to verify an archive or a directory, run `veritar verify PATH`");
         let is_backup = words.iter().take_while(|word| **word != *command).any(|word| word == "backup");
         let is_path = command.contains('/') || Path::new(&command).exists();
-        let files = (is_backup && is_path).then(|| {
-            format!(
-                "run `veritar backup files {} --to DIRECTORY`",
-                veritar_core::escaped_message(&veritar_core::shell_quoted(&command))
-            )
-        });
+        let backup_files = PrintedCommand::new("backup files").path(&command);
+        let files = (is_backup && is_path).then(|| format!("run `{backup_files}`, with --to and the target directory"));
         if let Some(tip) = files.or_else(|| known.or_else(archive).map(str::to_owned)) {
             error.remove(ContextKind::SuggestedSubcommand);
             error.insert(ContextKind::Suggested, ContextValue::StyledStrs(vec![tip.into()]));

@@ -6,9 +6,10 @@ use std::sync::Arc;
 
 use clap::{Args as ClapArgs, ValueHint};
 use veritar_audit::{OverviewSettings, in_series};
+use veritar_core::Opening;
 use veritar_history::Grouping;
 use veritar_io::ArchivePath;
-use veritar_report::{ShownArchive, write_overview, write_overview_document, write_shelf};
+use veritar_report::{ShownArchive, add_rescue, write_overview, write_overview_document, write_shelf};
 use veritar_verify::{Error, Progress, Verdict, VerifyOptions};
 
 use crate::cli::args::archive_path::path_parser;
@@ -73,7 +74,7 @@ pub(crate) fn run(args: &ShowArgs) -> Result<Exit, CliError> {
     let settings = read_settings(&args.reading.keys, &batch.inside, &[]);
     let settings = stored.is_open().then(|| OverviewSettings::new(&batch.options, &settings)).flatten();
     let threads = batch.options.read.threads;
-    let describer = Describer { batch, stored: Arc::clone(&stored), settings };
+    let describer = Describer { batch, stored: Arc::clone(&stored), settings, opening: args.reading.opening() };
     let describe =
         move |path: &ArchivePath, threads: usize, progress: &Arc<Progress>| describer.describe(path, threads, progress);
     let mut shown = Vec::new();
@@ -115,6 +116,7 @@ struct Describer {
     batch: Batch,
     stored: Arc<Stored>,
     settings: Option<OverviewSettings>,
+    opening: Opening,
 }
 
 impl Describer {
@@ -133,7 +135,10 @@ impl Describer {
             return Ok(Some(shown));
         }
 
-        let verified = self.batch.verify_one(path, entry.as_ref().map(|entry| entry.target()), threads, progress);
+        let mut verified = self.batch.verify_one(path, entry.as_ref().map(|entry| entry.target()), threads, progress);
+        if let Ok(outcomes) = &mut verified.outcomes {
+            add_rescue(outcomes, path, &self.batch.inside, &self.opening);
+        }
         let Some(deciding) = &verified.deciding()? else { return Ok(None) };
         match (deciding.verdict, &entry, overview) {
             (Verdict::Pass, _, Some((entry, settings))) => entry.store_overview(settings, deciding),

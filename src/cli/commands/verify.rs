@@ -10,11 +10,11 @@ use clap::{Args as ClapArgs, ValueHint};
 use jiff::SignedDuration;
 use veritar_audit::{SeriesExpectations, StatedChecks, check_named_archive, include_failed_backups};
 use veritar_core::code::{self, OnError, Severity};
-use veritar_core::{Area, Finding, Location, base_name_str, shell_quoted};
+use veritar_core::{Area, Finding, Location, PrintedCommand, base_name_str};
 use veritar_history::document::Overall;
 use veritar_history::{Baseline, ItemChoices, Loss, Sighting, name_before_rejection, short_name, stable_path};
 use veritar_io::ArchivePath;
-use veritar_report::ArchiveReport;
+use veritar_report::{ArchiveReport, add_rescue};
 use veritar_verify::{Error, FolderChecksums, FoundArchives, Verdict, Verification, VerifyOptions};
 use veritar_verify::{HashAlgorithms, RequiredPattern, SurveyRequest, UnusedRuleFiles};
 
@@ -22,7 +22,7 @@ use crate::cli::args::archive_path::path_parser;
 use crate::cli::args::given_records::GivenRecords;
 use crate::cli::args::inputs::Inputs;
 use crate::cli::args::options::Previous;
-use crate::cli::args::secrets::{Secrets, SharedSecrets, typed_secret_options};
+use crate::cli::args::secrets::{Secrets, SharedSecrets};
 use crate::cli::args::typed_options::TypedOptions;
 use crate::cli::args::values::duration;
 use crate::cli::args::{CheckArgs, ItemArgs, ReadArgs, ReportArgs, SearchArgs, options};
@@ -34,7 +34,6 @@ use crate::cli::reports::run_log::RunLog;
 use crate::cli::terminal::exit::{CliError, Exit};
 use crate::cli::terminal::output;
 use crate::cli::terminal::signals::Signals;
-use crate::cli::terminal::url_secrets::without_url_secrets;
 
 const EXAMPLES: &str = "\
 Examples:
@@ -125,27 +124,6 @@ impl Verify {
         inputs.add(&self.checks.rules.iter().map(PathBuf::from).collect::<Vec<_>>());
         inputs
     }
-}
-
-/// Returns the command line as the user typed it, with `--allow-unknown` added.
-fn accepting_command(typed: &[OsString]) -> String {
-    let quoted = typed.iter().skip(1).map(|word| shell_quoted(&without_url_secrets(&word.to_string_lossy())));
-    let mut words: Vec<String> = quoted.collect();
-    let after_command = words.iter().position(|word| word == "verify").map_or(0, |position| position + 1);
-    words.insert(after_command, "--allow-unknown".to_owned());
-    format!("veritar {}", words.join(" "))
-}
-
-/// Returns the options with which a suggested command opens `archive`, unless they cannot be repeated.
-fn reading_options(typed: &ReadArgs, archive: &ArchivePath) -> Option<String> {
-    let keys = &typed.keys;
-    let has_other_secret = keys.passphrase_command.is_some() || keys.passphrase_fd.is_some();
-    let has_other_options = !typed.inside.is_empty() || typed.allow_unauthenticated || !typed.certificate.is_empty();
-    if has_other_secret || has_other_options || !archive.can_be_read_again() {
-        return None;
-    }
-    let options = typed_secret_options(keys);
-    Some(if options.is_empty() { options } else { format!(" {options}") })
 }
 
 /// Returns what the previous backup contained, or `None` if it has nothing to compare.
@@ -303,7 +281,7 @@ pub(crate) fn run(args: &Verify, typed: &[OsString], given: &TypedOptions) -> Re
     let mut log = RunLog::new(reports, &args.reading.effort, args.verbose, is_single)
         .with_severities_of(&options)
         .with_grouping(grouping.clone())
-        .with_accepting_command(accepting_command(typed));
+        .with_accepting_command(PrintedCommand::typed(&typed[1..]).flag("--allow-unknown"));
     for (path, error) in &found.errors {
         let (source, message) = (path.name(), format!("failed to read it: {error}"));
         log.add(ArchiveReport::Unreadable { source, message }, None);
@@ -352,12 +330,13 @@ pub(crate) fn run(args: &Verify, typed: &[OsString], given: &TypedOptions) -> Re
                     }
                     _ => {}
                 }
+                add_rescue(&mut outcomes, path, &options::inside(&args.reading), &args.reading.opening());
                 for mut outcome in outcomes {
                     for rules in &outcome.rules {
                         unused_rules.add_applied(&rules.id, &rules.product);
                     }
                     if outcome.contents.vendor_check.is_some() {
-                        outcome.contents.reading_options = reading_options(&args.reading, path);
+                        outcome.contents.verify_command = Some(args.reading.command("verify", path));
                     }
                     log.add(ArchiveReport::Outcome(Box::new(outcome)), Some(verified.time));
                 }

@@ -174,25 +174,12 @@ impl<T> Inspected<T> {
     pub(crate) fn brief_result(self) -> (ArchiveCondition, Option<T>) {
         let Some(archive) = self.archive else { return (self.outer, None) };
         let (outcome, value) = archive.into_parts();
-        let truncations = outcome.all_findings().filter(|finding| is_truncation(finding));
+        let truncations = outcome.all_findings().filter(|finding| finding.code.is_truncation());
         let outermost = truncations.map(|finding| finding.location.depth).min();
-        let is_shown = |finding: &&Finding| !is_truncation(finding) || Some(finding.location.depth) == outermost;
+        let is_shown = |finding: &&Finding| !finding.code.is_truncation() || Some(finding.location.depth) == outermost;
         report_findings(outcome.all_findings().filter(is_shown), &message_prefix(&outcome, self.count));
         (self.outer.max(outcome.condition()), value)
     }
-}
-
-fn is_truncation(finding: &Finding) -> bool {
-    let codes = [
-        &code::AGE_TRUNCATED,
-        &code::OPENSSL_TRUNCATED,
-        &code::OPENPGP_TRUNCATED,
-        &code::GZIP_TRUNCATED,
-        &code::COMPRESSED_TRUNCATED,
-        &code::TAR_TRUNCATED,
-        &code::CPIO_TRUNCATED,
-    ];
-    codes.contains(&finding.code)
 }
 
 /// Warns if a layer failed its authentication. That is known only at the end, when the content has already been shown.

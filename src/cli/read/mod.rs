@@ -3,7 +3,6 @@
 pub(crate) mod archive_files;
 pub(crate) mod audit_run;
 pub(crate) mod batch;
-pub(crate) mod cat_command;
 pub(crate) mod charset;
 pub(crate) mod inspect;
 pub(crate) mod member_names;

@@ -10,7 +10,7 @@ use std::os::unix::fs::{FileTypeExt as _, MetadataExt as _, PermissionsExt as _}
 use std::path::{Path, PathBuf};
 
 use clap::ValueEnum;
-use veritar_core::escaped_path;
+use veritar_core::{escaped_path, without_url_secrets};
 use veritar_report::TextWriter as _;
 use veritar_report::is_report;
 use veritar_verify::resolved_path;
@@ -19,7 +19,6 @@ use super::spool::Spool;
 use crate::cli::args::inputs::{Inputs, metadata_of};
 use crate::cli::terminal::exit::CliError;
 use crate::cli::terminal::output;
-use crate::cli::terminal::url_secrets::without_url_secrets;
 
 /// The prefixes of paths that refer to open file descriptors. Reports are appended to these, because truncating would
 /// destroy earlier output.

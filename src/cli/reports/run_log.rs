@@ -13,7 +13,7 @@ use std::io::{self, Read as _, Write};
 use std::time::Duration;
 
 use jiff::Timestamp;
-use veritar_core::human_duration;
+use veritar_core::{PrintedCommand, human_duration};
 use veritar_history::Grouping;
 use veritar_history::document::{ArchiveRecord, Overall, Report};
 use veritar_report::{
@@ -47,7 +47,7 @@ pub(crate) struct RunLog<'a> {
     /// The files in the searched directories that were not recognised as backups.
     unchecked: Vec<String>,
     /// The command line that would accept the archives that no rules match.
-    accepting_command: Option<String>,
+    accepting_command: Option<PrintedCommand>,
 }
 
 /// The serialized results from which the reports are written at the end.
@@ -101,7 +101,7 @@ impl<'a> RunLog<'a> {
     }
 
     /// Sets the command line to suggest if no rules match an intact archive.
-    pub(crate) fn with_accepting_command(self, command: String) -> Self {
+    pub(crate) fn with_accepting_command(self, command: PrintedCommand) -> Self {
         Self { accepting_command: Some(command), ..self }
     }
 
@@ -180,7 +180,7 @@ impl<'a> RunLog<'a> {
         if let Some(command) = accepting_command
             && reports.format == VerdictFormat::Text
         {
-            reports.print(|out| write_step_for_unknown(out, &summary, &command));
+            reports.print(|out| write_step_for_unknown(out, &summary, &command.to_string()));
         }
         spooled.append_text(write_ending);
         let is_printed = matches!(reports.format, VerdictFormat::Text | VerdictFormat::Jsonl);

@@ -19,14 +19,13 @@ use std::{fmt, io};
 use veritar_audit::AuditError;
 use veritar_backup::PublishError;
 use veritar_core::code::OnError;
-use veritar_core::{ArchiveCondition, Finding, escaped_message};
+use veritar_core::{ArchiveCondition, Finding, escaped_message, without_url_secrets};
 use veritar_history::document::Overall;
 use veritar_report::{Completeness, DiffResult};
 use veritar_rule::RuleErrors;
 use veritar_verify::{Certainty, Error};
 
 use super::output;
-use super::url_secrets::without_url_secrets;
 
 /// An exit code.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]

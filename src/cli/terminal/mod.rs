@@ -9,4 +9,3 @@ pub(crate) mod output;
 pub(crate) mod progress;
 pub(crate) mod shown_bar;
 pub(crate) mod signals;
-pub(crate) mod url_secrets;

@@ -8,6 +8,7 @@ mod charset;
 mod code_pages;
 mod decode;
 mod unescape;
+mod url_secrets;
 
 use std::borrow::Cow;
 use std::fmt;
@@ -20,6 +21,7 @@ use unicode_normalization::{IsNormalized, UnicodeNormalization as _, is_nfc_quic
 pub use charset::{Charset, CharsetGuesser, ContentDecoder};
 pub use decode::{TextDecoder, TextReader, decode_text, decode_utf8};
 pub use unescape::{read_escape, unescaped};
+pub use url_secrets::without_url_secrets;
 
 /// Escapes everything in `bytes` that is not plain text: invalid UTF-8, control and formatting characters, backslashes.
 pub fn escaped(bytes: &[u8]) -> Escaped<'_> {
@@ -79,7 +81,7 @@ pub fn composed(name: &[u8]) -> Cow<'_, [u8]> {
 /// output.
 pub fn shell_quoted(word: &str) -> String {
     let needs_no_quotes = |character: char| character.is_ascii_alphanumeric() || "%+,-./:=@_".contains(character);
-    let fits_single_quotes = |character: char| character != '\'' && (is_plain(character) || character == '\\');
+    let fits_single_quotes = |character: char| !"'`".contains(character) && (is_plain(character) || character == '\\');
 
     // Use the simplest form that works: no quotes, single quotes, or `$'…'` with escapes.
     if !word.is_empty() && word.chars().all(needs_no_quotes) {
@@ -89,16 +91,28 @@ pub fn shell_quoted(word: &str) -> String {
         return format!("'{word}'");
     }
 
+    escaped_for_shell(word.as_bytes())
+}
+
+/// Like [`shell_quoted`], for a path that need not be UTF-8.
+pub(crate) fn shell_quoted_bytes(word: &[u8]) -> String {
+    str::from_utf8(word).map_or_else(|_| escaped_for_shell(word), shell_quoted)
+}
+
+fn escaped_for_shell(word: &[u8]) -> String {
     let mut quoted = "$'".to_owned();
-    for character in word.chars() {
-        // Inside `$'…'`, a backslash starts an escape, and an exclamation mark can trigger history expansion.
-        if fits_single_quotes(character) && !matches!(character, '\\' | '!') {
-            quoted.push(character);
-        } else {
-            for byte in character.encode_utf8(&mut [0; 4]).bytes() {
-                quoted.push_str(&format!("\\x{byte:02x}"));
+    let hex = |bytes: &[u8]| bytes.iter().map(|byte| format!("\\x{byte:02x}")).collect::<Vec<_>>().concat();
+    for chunk in word.utf8_chunks() {
+        for character in chunk.valid().chars() {
+            // Inside `$'…'`, a backslash starts an escape, and an exclamation mark can trigger history expansion. A
+            // backtick would end the command in a message.
+            if is_plain(character) && !matches!(character, '\\' | '!' | '\'' | '`') {
+                quoted.push(character);
+            } else {
+                quoted.push_str(&hex(character.encode_utf8(&mut [0; 4]).as_bytes()));
             }
         }
+        quoted.push_str(&hex(chunk.invalid()));
     }
     quoted.push('\'');
     quoted

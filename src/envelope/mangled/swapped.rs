@@ -26,6 +26,6 @@ pub(crate) fn is_byte_swapped(head: &[u8], is_header: IsHeader<'_>) -> bool {
 
 pub(super) fn diagnose(head: &[u8], is_header: IsHeader<'_>) -> Option<Cause> {
     let format = swapped_format(head, is_header)?;
-    let message = format!("{format} with each pair of bytes swapped; `dd conv=swab if=ARCHIVE of=NEW` restores it");
+    let message = format!("{format} with each pair of bytes swapped, as by `dd conv=swab`");
     Some(Cause::new(&code::MANGLED_SWAPPED, message))
 }

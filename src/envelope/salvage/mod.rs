@@ -28,7 +28,7 @@ mod zstd;
 use std::io;
 
 use bytes::Bytes;
-use veritar_core::{Depth, Finding, Limits, Secret, SecretProvider, to_u64};
+use veritar_core::{Depth, Finding, Limits, Secret, SecretProvider, code, to_u64};
 use veritar_io::{CHUNK_BYTES, Chunk, MemorySource, Source};
 
 use crate::layer::Layer;
@@ -126,6 +126,8 @@ pub struct SalvagedArchive {
     pub content: Salvaged,
     /// The worst result of any layer.
     pub decoding: Decoding,
+    /// Whether a layer was decoded to its end, but its checksum does not match.
+    pub has_failed_checksum: bool,
     /// The changes that were undone, at any depth.
     pub undone: Vec<Undone>,
     /// The finding for a limit that stopped a layer. The content after that point is missing, although it may be intact
@@ -172,6 +174,9 @@ pub fn open_salvaged(file: Salvaged, context: &mut SalvageContext<'_>) -> io::Re
         }
 
         let layer = layer::decode(format, &archive.content, depth, context)?;
+        let failed_checksums = [&code::GZIP_CHECKSUM, &code::COMPRESSED_CHECKSUM, &code::OPENPGP_INTEGRITY];
+        archive.has_failed_checksum |=
+            layer.report.findings.iter().any(|finding| failed_checksums.contains(&finding.code));
         reports.push(layer.report);
         let Some(content) = layer.content else { return Ok(Unwrapped::Unreadable(reports)) };
         archive.content = content;

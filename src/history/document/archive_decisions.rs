@@ -7,7 +7,7 @@ use std::collections::BTreeMap;
 use jiff::Timestamp;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
-use veritar_core::{escaped_message, shell_quoted};
+use veritar_core::{PrintedCommand, escaped_message, shell_quoted};
 
 use super::{ChainPosition, Receipt};
 
@@ -76,7 +76,7 @@ impl KeptArchive {
     /// Returns the reason, followed by the command for an archive in `directory`. The text is escaped.
     pub fn explain(&self, directory: &str) -> String {
         let Some(option) = &self.option else { return escaped_message(&self.reason) };
-        let [directory, option, archive] = [directory, option, &self.archive].map(shell_quoted);
-        escaped_message(&format!("{}; to let it go, run `veritar series {directory} {option} {archive}`", self.reason))
+        let command = PrintedCommand::new("series").path(directory).option(option, &self.archive);
+        escaped_message(&format!("{}; to let it go, run `{command}`", self.reason))
     }
 }

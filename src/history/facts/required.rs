@@ -34,6 +34,9 @@ pub struct RequiredMatches {
     /// level.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub inner_pattern: Option<String>,
+    /// Whether the pattern leads into an inner archive that was not read completely.
+    #[serde(rename = "unknown", skip_serializing_if = "std::ops::Not::not")]
+    pub is_unknown: bool,
 }
 
 /// A sample of files.
@@ -81,8 +84,7 @@ impl FileHashes {
 /// Returns the advice for a `pattern` without a match, if inner archives may be the reason.
 pub fn advice_for_required(pattern: &str, inner_pattern: Option<&str>) -> Option<String> {
     let Some(inner) = inner_pattern else {
-        let advice = "`veritar list --nested` shows the paths in inner archives. Their files only count if veritar can \
-                      open them, and if --skip-content does not leave them out.";
+        let advice = "`veritar list --nested` shows the paths in inner archives.";
         return pattern.contains('!').then(|| advice.to_owned());
     };
     let file = if inner.ends_with('!') { pattern.rsplit('!').next().unwrap_or(pattern) } else { "" };
@@ -122,7 +124,7 @@ impl RequiredFiles {
     }
 
     /// Whether a full backup and its increments restore a file with content that matches `pattern`. Returns `None` if
-    /// one of them was verified without that pattern.
+    /// one of them was verified without that pattern, or if the file may be in an inner archive that was not read.
     pub fn is_restored_by(chain: &[Facts], pattern: &str) -> Option<bool> {
         let key = key_of(pattern);
         let links = chain.iter().map(|facts| Some((facts.required.0.get(&key)?, facts.listing.is_some())));
@@ -141,6 +143,6 @@ impl RequiredFiles {
                 return Some(true);
             }
         }
-        Some(false)
+        links.iter().all(|(link, _)| !link.is_unknown).then_some(false)
     }
 }

@@ -12,7 +12,7 @@ use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::time::{Duration, SystemTime, UNIX_EPOCH};
 
-use veritar_core::escaped;
+use veritar_core::{PrintedCommand, escaped};
 
 use crate::source::{ObjectUrl, ReadAt, SizedFile, SourceReader};
 
@@ -92,6 +92,17 @@ impl ArchivePath {
             Self::StandardInput => "standard input".to_owned(),
             Self::File(path) => path.to_string_lossy().into_owned(),
             Self::Object(object) => object.url.to_string(),
+        }
+    }
+
+    /// Adds this archive to a command that the user will run.
+    pub fn add_to(&self, command: PrintedCommand) -> PrintedCommand {
+        match self {
+            Self::Object(object) if object.url.has_secret() => command.url_without_secret(&self.name()),
+            Self::Object(_) => command.path(self.name()),
+            Self::File(path) if !path.exists() || path.is_file() || path.is_dir() => command.path(path),
+            Self::File(path) if path.starts_with("/dev") && !path.starts_with("/dev/fd") => command.path(path),
+            Self::File(_) | Self::StandardInput => command.standard_input(),
         }
     }
 

@@ -35,6 +35,7 @@ pub(crate) static CERTIFICATE: ProbeKind = ProbeKind {
              product renews the certificate during a restore. Use `error` if the product refuses to restore with an \
              expired certificate",
         ),
+        ("expired-fix", "the advice for an expired certificate, in place of the general one"),
         (
             "min-days",
             "a number of days. veritar warns if a certificate expires within this many days after the restore date",

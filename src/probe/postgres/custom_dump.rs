@@ -295,8 +295,9 @@ impl CustomDumpProbe {
     fn read_header(&mut self, fields: &mut Fields<'_>) -> Option<()> {
         let header = match DumpHeader::read(fields, FORMAT_CUSTOM)? {
             Ok(header) => header,
-            Err(problem) => {
-                self.end_with(&code::POSTGRES_TOC, format!("damaged table of contents: {problem}"));
+            Err(error) => {
+                let (code, message) = error.into_fault();
+                self.end_with(code, message);
                 return Some(());
             }
         };

@@ -3,6 +3,8 @@
 //!
 //! Every parsing function here returns `None` if the input ends too early.
 
+use veritar_core::code::{self, Code};
+
 use veritar_core::TableSize;
 
 use crate::restored::DumpObjects;
@@ -25,20 +27,49 @@ pub(super) struct DumpHeader<'b> {
     pub(super) entries: u32,
 }
 
+/// The minor versions of the format that can be read.
+const OLDEST_VERSION: u8 = 10;
+const NEWEST_VERSION: u8 = 16;
+
+/// The format changes at most once a year, so a higher version is damage.
+const MAX_PLAUSIBLE_VERSION: u8 = 31;
+
+/// The reason why a table of contents cannot be read.
+pub(super) enum TocError {
+    Damaged(String),
+    LaterVersion(u8),
+}
+
+impl TocError {
+    /// Returns the code and the message of the finding.
+    pub(super) fn into_fault(self) -> (&'static Code, String) {
+        match self {
+            Self::Damaged(problem) => (&code::POSTGRES_TOC, format!("damaged table of contents: {problem}")),
+            Self::LaterVersion(version) => (
+                &code::POSTGRES_LATER_FORMAT,
+                format!("the dump has the format 1.{version}; veritar reads up to 1.{NEWEST_VERSION}"),
+            ),
+        }
+    }
+}
+
 impl<'b> DumpHeader<'b> {
-    /// Parses the header of a dump that should have the given `format`. The error describes what is wrong with it.
-    pub(super) fn read(fields: &mut Fields<'b>, format: u8) -> Option<Result<Self, String>> {
+    /// Parses the header of a dump that should have the given `format`.
+    pub(super) fn read(fields: &mut Fields<'b>, format: u8) -> Option<Result<Self, TocError>> {
         let magic = fields.bytes(5)?;
         let [major, version, _revision, number_bytes, offset_bytes, actual_format] = *fields.bytes(6)?.first_chunk()?;
         if magic != b"PGDMP" {
-            return Some(Err("it does not begin with PGDMP".to_owned()));
+            return Some(Err(TocError::Damaged("it does not begin with PGDMP".to_owned())));
         }
-        if major != 1 || !(10..=16).contains(&version) {
-            return Some(Err(format!("version {major}.{version} is not supported")));
+        if major != 1 || !(OLDEST_VERSION..=MAX_PLAUSIBLE_VERSION).contains(&version) {
+            return Some(Err(TocError::Damaged(format!("version {major}.{version} is not supported"))));
         }
         let has_supported_widths = number_bytes == 4 && offset_bytes <= 8;
         if actual_format != format || !has_supported_widths {
-            return Some(Err("invalid header".to_owned()));
+            return Some(Err(TocError::Damaged("invalid header".to_owned())));
+        }
+        if version > NEWEST_VERSION {
+            return Some(Err(TocError::LaterVersion(version)));
         }
 
         // Since PostgreSQL 16 (format 1.15), this field names the algorithm. Before, it was the gzip level, so the
@@ -54,7 +85,7 @@ impl<'b> DumpHeader<'b> {
         if !is_time_valid {
             let problem = "invalid timestamp; line feeds may have been converted, for example by `docker exec -t` or \
                 a PowerShell pipe";
-            return Some(Err(problem.to_owned()));
+            return Some(Err(TocError::Damaged(problem.to_owned())));
         }
 
         let names = [fields.text()?, fields.text()?, fields.text()?];

@@ -9,7 +9,7 @@ use std::borrow::Cow;
 
 use veritar_core::{TableSize, TableSizes, base_name, code};
 
-use super::dump_head::{DumpHeader, FORMAT_TAR, Fields, TocEntry};
+use super::dump_head::{DumpHeader, FORMAT_TAR, Fields, TocEntry, TocError};
 use crate::checksums::{ChecksumList, FileTable};
 use crate::content_buffer::check_whole;
 use crate::evidence::Evidence;
@@ -42,7 +42,7 @@ fn directory_prefix(path: &[u8]) -> Vec<u8> {
 }
 
 fn check(directory: &[u8], bytes: &[u8], result: &mut ProbeResult) {
-    match Toc::read(bytes).unwrap_or_else(|| Err("it is truncated".to_owned())) {
+    match Toc::read(bytes).unwrap_or_else(|| Err(TocError::Damaged("it is truncated".to_owned()))) {
         Ok(toc) => {
             toc.header.add_facts(result);
             toc.restored.report(result);
@@ -55,7 +55,10 @@ fn check(directory: &[u8], bytes: &[u8], result: &mut ProbeResult) {
             let list = ChecksumList { is_ordered: true, ..required_files(directory, toc.files) };
             result.evidence.push(Evidence::Checksums(Box::new(list)));
         }
-        Err(problem) => result.add_fault(&code::POSTGRES_TOC, None, format!("damaged table of contents: {problem}")),
+        Err(error) => {
+            let (code, message) = error.into_fault();
+            result.add_fault(code, None, message);
+        }
     }
 }
 
@@ -101,7 +104,7 @@ struct Toc<'t> {
 
 impl<'t> Toc<'t> {
     /// Returns `None` if the content ends too early, and an error if the header is invalid.
-    fn read(bytes: &'t [u8]) -> Option<Result<Self, String>> {
+    fn read(bytes: &'t [u8]) -> Option<Result<Self, TocError>> {
         let mut fields = Fields { rest: bytes };
         let header = match DumpHeader::read(&mut fields, FORMAT_TAR)? {
             Ok(header) => header,

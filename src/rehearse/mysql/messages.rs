@@ -16,6 +16,7 @@ pub(super) const END_QUERY: &str = "{}\nSELECT CONCAT('end of ', 'the rehearsed 
 const END_ANSWER: &[u8] = b"end of the rehearsed dump";
 
 const NO_SUCH_DATABASE: u32 = 1049;
+const SYNTAX_ERROR: u32 = 1064;
 const NO_SUCH_TABLE: u32 = 1146;
 const TRUNCATED_VALUE: u32 = 1265;
 /// Dumps switch strict mode off, so the server only warns if it changes a value.
@@ -45,7 +46,7 @@ fn meaning(number: u32, is_about_constraint: bool) -> (&'static str, Cause) {
         1005 | 1215 | 1822 | 1824 | 3780 | 6125 => {
             ("a foreign key or an option of the table is invalid", Cause::DumpOrVersion)
         }
-        1064 => ("syntax error", Cause::DumpOrVersion),
+        SYNTAX_ERROR => ("syntax error", Cause::DumpOrVersion),
         1067 | 1101 => ("a default value is invalid", Cause::DumpOrVersion),
         1071 | 1118 | 1709 => ("a row or key is too wide for InnoDB's strict mode", Cause::DumpOrVersion),
         1193 | 1231 => ("a setting is invalid", Cause::DumpOrVersion),
@@ -126,7 +127,10 @@ impl ClientError {
             Some((_, Some(name))) => format!("the statement for {} in line {line}", escaped_short(name)),
             _ => format!("the statement in line {line}"),
         };
-        self.about(&subject, is_original_version)
+        // Rows have the same syntax in all versions.
+        let is_in_rows = outline.inserts_rows.range(..=line).next_back().is_some_and(|(_, inserts)| *inserts);
+        let is_broken_row = is_in_rows && self.number == Some(SYNTAX_ERROR);
+        self.about(&subject, is_original_version || is_broken_row)
     }
 
     pub(super) fn about(self, subject: &str, is_original_version: bool) -> Failure {

@@ -215,13 +215,6 @@ function countUnlisted({ code, severity, findings }) {
   return alike.reduce((sum, each) => sum + each.count, 0);
 }
 
-/** The advice for a group of findings, with the name of the archive if they are all about one. */
-function helpOf({ help, findings }) {
-  const named = (finding) => report.archives.find(({ source }) => finding.message.includes(source.split("/").pop()));
-  const [source, ...others] = new Set(findings.map((finding) => (finding.archive ?? named(finding))?.source));
-  return others.length === 0 && /^[\w./][\w./+-]*$/.test(source ?? "") ? help.replaceAll(" ARCHIVE ", ` ${source} `) : help;
-}
-
 /** Longer lists would hide what matters; the table has all findings. */
 const MAX_GROUPS = 8;
 const MAX_MESSAGES = 5;
@@ -251,7 +244,7 @@ function findingList(findings) {
       countUnlisted(group) > 0 && element("p", { class: "quiet" }, `${plural(countUnlisted(group), "further finding")} with this code only counted`),
       element("dl", {},
         group.why && [element("dt", {}, "Why it matters"), element("dd", {}, sentence(group.why))],
-        element("dt", {}, "What to do"), element("dd", {}, sentence(helpOf(group)))),
+        element("dt", {}, "What to do"), element("dd", {}, sentence(group.help))),
     );
   };
   const groups = groupFindings(findings);
@@ -439,7 +432,7 @@ function advice(allGroups) {
   const step = (group) => element("li", {},
     // The message about a series begins with a file name, which must keep its spelling.
     element("strong", {}, (group.series === undefined ? sentence : prose)(group.findings[0].message)), archiveOf(group.findings[0]),
-    group.findings.length > 1 && ` (and ${group.findings.length - 1 + countUnlisted(group)} more)`, element("div", {}, sentence(helpOf(group))));
+    group.findings.length > 1 && ` (and ${group.findings.length - 1 + countUnlisted(group)} more)`, element("div", {}, sentence(group.help)));
   // One step is enough for an archive, because another copy of it will not have the same findings.
   const started = new Set();
   const withNewArchives = (group) => {

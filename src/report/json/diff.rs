@@ -3,6 +3,7 @@
 use std::io::{self, Write};
 
 use schemars::JsonSchema;
+use serde::ser::SerializeSeq as _;
 use serde::{Serialize, Serializer};
 use veritar_history::document::Tool;
 use veritar_verify::{Difference, DifferenceCounts, Differences, Property};
@@ -31,6 +32,17 @@ pub(crate) struct DiffDocument<'a> {
     #[schemars(with = "Vec<DifferenceObject<'static>>")]
     #[serde(serialize_with = "differences")]
     differences: Option<&'a Differences>,
+    /// The members that one side has, in a place that the other side has not read completely. Sorted by path.
+    #[schemars(with = "Vec<UnknownObject<'static>>")]
+    #[serde(serialize_with = "unknown")]
+    unknown: Option<&'a Differences>,
+}
+
+#[derive(Debug, Serialize, JsonSchema)]
+struct UnknownObject<'a> {
+    /// The side that has the member: `old` or `new`.
+    side: &'static str,
+    member: MemberObject<'a>,
 }
 
 #[derive(Debug, Serialize, JsonSchema)]
@@ -42,6 +54,8 @@ struct CountsObject {
     same: u64,
     /// The number of files that have the same size on both sides, but lack a digest on one of them.
     undecided: u64,
+    /// The length of the list `unknown`.
+    unknown: u64,
 }
 
 #[derive(Debug, Serialize, JsonSchema)]
@@ -72,6 +86,7 @@ pub fn write_diff_document(out: &mut dyn Write, sides: &ComparedSides<'_>) -> io
         new: sides.new,
         counts: differences.map(|differences| CountsObject::of(differences.counts())),
         differences,
+        unknown: differences,
     };
     write_json_pretty(out, &document)?;
     out.write_all(b"\n")
@@ -79,14 +94,26 @@ pub fn write_diff_document(out: &mut dyn Write, sides: &ComparedSides<'_>) -> io
 
 impl CountsObject {
     fn of(counts: &DifferenceCounts) -> Self {
-        let DifferenceCounts { added, removed, moved, changed, same, undecided, .. } = *counts;
-        Self { added, removed, moved, changed, same, undecided }
+        let DifferenceCounts { added, removed, moved, changed, same, undecided, unknown, .. } = *counts;
+        Self { added, removed, moved, changed, same, undecided, unknown }
     }
 }
 
 /// Serializes the differences one at a time instead of collecting them first, because there can be millions.
 fn differences<S: Serializer>(differences: &Option<&Differences>, serializer: S) -> Result<S::Ok, S::Error> {
     serializer.collect_seq(differences.iter().flat_map(|differences| differences.iter()).map(SerializedDifference))
+}
+
+fn unknown<S: Serializer>(differences: &Option<&Differences>, serializer: S) -> Result<S::Ok, S::Error> {
+    let mut list = serializer.serialize_seq(None)?;
+    for unknown in differences.iter().flat_map(|differences| differences.unknown()) {
+        let (side, member) = match &unknown {
+            Difference::Removed(old) => ("old", old),
+            Difference::Added(new) | Difference::Moved(_, new, _) | Difference::Changed(_, new, _) => ("new", new),
+        };
+        list.serialize_element(&UnknownObject { side, member: MemberObject::of(member) })?;
+    }
+    list.end()
 }
 
 struct SerializedDifference<'a>(Difference<'a>);

@@ -95,6 +95,8 @@ pub struct Listed {
     pub suggested_charset: Option<Charset>,
     /// The inner archives that could not be listed completely, each with the reason.
     pub gaps: Vec<String>,
+    /// Whether an inner archive may lack members, although it was read to its end.
+    pub has_doubt: bool,
 }
 
 /// The reason why a listing could not be completed.
@@ -256,8 +258,9 @@ impl Lister {
         let suggested_charset = self.guesser.and_then(|guesser| guesser.guess());
         let groups = self.extraction.map(|check| check.finish(self.depth)).unwrap_or_default();
         let extraction = groups.into_iter().flat_map(FindingGroup::into_findings).collect();
+        let has_doubt = self.inner.as_ref().is_some_and(|inner| inner.gaps.has_doubt);
         let gaps = self.inner.map(|inner| inner.gaps.into_messages()).unwrap_or_default();
-        Ok(Listed { extraction, selection: self.selection, suggested_charset, gaps })
+        Ok(Listed { extraction, selection: self.selection, suggested_charset, gaps, has_doubt })
     }
 
     /// Formats the part of a line that is known from the member's header.

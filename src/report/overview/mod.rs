@@ -10,7 +10,7 @@ use jiff::Timestamp;
 use serde::{Deserialize, Serialize};
 use veritar_core::{code, escaped_message};
 use veritar_history::document::{Overall, Tool};
-use veritar_history::{BackupTime, ChainLink, ItemKind, TimeSource};
+use veritar_history::{BackupTime, ChainLink, Item, ItemKind, TimeSource};
 use veritar_rule::ARCHIVE_ONLY;
 use veritar_verify::{SizedPath, Verification};
 
@@ -225,6 +225,10 @@ fn tagged_repositories(verified: &Verification) -> Option<(String, Vec<String>)>
 /// Returns the databases and their tables, beginning with the largest.
 fn databases(verified: &Verification) -> Vec<Database> {
     let items = || verified.facts.census.iter().flat_map(|census| &census.items);
+    // `pg_dump --format tar` adds a script that has no rows of its own.
+    let is_restore_script = |path: &str, item: &Item| {
+        veritar_core::base_name_str(path) == "restore.sql" && item.count.unwrap_or_default() == 0
+    };
     let mut databases = Vec::new();
     for (path, item) in items().filter(|(_, item)| item.kind == ItemKind::Database) {
         let prefix = if path.is_empty() { String::new() } else { format!("{path}/") };
@@ -233,7 +237,9 @@ fn databases(verified: &Verification) -> Vec<Database> {
                 .filter_map(|(other, item)| Some((other.strip_prefix(&prefix).filter(|name| !name.is_empty())?, item)))
         };
         // The dump of a server is represented by its databases.
-        if below().any(|(_, item)| item.kind == ItemKind::Database) {
+        if is_restore_script(path, item)
+            || below().any(|(name, item)| item.kind == ItemKind::Database && !is_restore_script(name, item))
+        {
             continue;
         }
         let tables = below().filter(|(_, item)| item.kind == ItemKind::Table);

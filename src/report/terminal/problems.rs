@@ -12,7 +12,7 @@
 use std::io;
 
 use veritar_core::code::{self, OnError, Severity};
-use veritar_core::{Finding, FindingCounts, counted, escaped, escaped_message, escaped_short, shell_quoted, to_u64};
+use veritar_core::{Finding, FindingCounts, counted, escaped, escaped_message, escaped_short, to_u64};
 use veritar_verify::{Verdict, Verification};
 
 use crate::cause::{deciding_finding, ranked};
@@ -42,7 +42,7 @@ pub(super) fn write_problems_and_verdict(out: &mut dyn TextWriter, outcome: &Ver
     let width = out.width().unwrap_or(usize::MAX).max(1);
     let rows: usize = String::from_utf8_lossy(&text).lines().map(|line| columns(line).div_ceil(width)).sum();
     if rows > VISIBLE_ROWS && cause.fix() != NO_FIX {
-        out.prose("next: ", &escaped_message(&naming_archive(cause.fix(), &outcome.source)))?;
+        out.prose("next: ", &escaped_message(cause.fix()))?;
     }
     out.headline(&subject(outcome), &escaped_message(&cause.summary()))
 }
@@ -89,7 +89,7 @@ pub fn write_problems(out: &mut dyn TextWriter, outcome: &Verification) -> io::R
             add_affected_member(&mut place, finding, &symptoms);
         }
         write_location(out, &place)?;
-        explanations.write_new(out, finding, &outcome.source)?;
+        explanations.write_new(out, finding)?;
     }
 
     let mut hidden = [problems, milder].concat();
@@ -152,19 +152,13 @@ fn add_affected_member(place: &mut String, cause: &Finding, symptoms: &[&Finding
 struct Explanations<'a>(Vec<&'a str>);
 
 impl<'a> Explanations<'a> {
-    fn write_new(&mut self, out: &mut dyn TextWriter, finding: &'a Finding, archive: &str) -> io::Result<()> {
+    fn write_new(&mut self, out: &mut dyn TextWriter, finding: &'a Finding) -> io::Result<()> {
         for (name, text) in [("why", finding.why()), ("fix", finding.fix())] {
             if text != NO_FIX && !self.0.contains(&text) {
                 self.0.push(text);
-                out.prose(&label(name), &escaped_message(&naming_archive(text, archive)))?;
+                out.prose(&label(name), &escaped_message(text))?;
             }
         }
         Ok(())
     }
-}
-
-/// Puts the name of the archive into the commands of an explanation, unless it would need quotes.
-fn naming_archive(text: &str, archive: &str) -> String {
-    let is_plain_path = !archive.starts_with('-') && shell_quoted(archive) == archive;
-    if is_plain_path { text.replace(" ARCHIVE ", &format!(" {archive} ")) } else { text.to_owned() }
 }

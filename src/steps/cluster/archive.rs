@@ -5,7 +5,7 @@
 
 use std::fmt;
 
-use veritar_core::{LayerFormat, OpensslOptions, Protection, shell_quoted};
+use veritar_core::{LayerFormat, OpensslOptions, PrintedCommand, Protection, shell_quoted};
 use veritar_history::PackagingLayer;
 use veritar_history::cluster::{AuditedArchive as _, PartKind};
 use veritar_history::document::{ArchiveRecord, Layer};
@@ -71,9 +71,10 @@ pub(super) fn pipe(archive: &ArchiveRecord, consumer: &str) -> String {
     let options = decryption_options(archive);
     if download::has_data_key(archive) {
         // Only the name of the archive leads to its data key.
-        return format!("veritar cat {file} {} | {consumer}", options.join(" "));
+        let cat = PrintedCommand::new("cat").path(download::local_path(archive)).shell_text(options.join(" "));
+        return format!("{cat} | {consumer}");
     }
-    let veritar_cat = format!("veritar cat - {}", options.join(" "));
+    let veritar_cat = PrintedCommand::new("cat").flag("-").shell_text(options.join(" ")).to_string();
     let has_known_secrets = archive.opened_with.is_some() && !options.is_empty();
     let packaging = archive.packaging();
     let layers = packaging.layers.iter().zip(&archive.layers);
@@ -180,16 +181,17 @@ pub(super) const FIND_ROOT: [&str; 2] = ["root=$(docker info --format '{{.Docker
 /// because it would lose the mode and owner of the directory, and because the record does not say whether the paths in
 /// the archive begin with `./`.
 pub(super) fn extract(archive: &ArchiveRecord, member: &str, target: &dyn fmt::Display) -> String {
-    let mut words = vec!["veritar extract".to_owned(), shell_quoted(&download::local_path(archive))];
-    if !member.is_empty() {
-        words.push(shell_quoted(&crate::without_leading_dash(member)));
-    }
-    words.push(format!("--to {target} --keep-privileges"));
-    // An earlier step has checked the members' content. For a registry, that takes longer than extracting.
-    words.push("--skip-content '**'".to_owned());
-    words.extend(accepted_findings(archive).map(|code| format!("--severity {}=warning", code.id)));
-    words.extend(decryption_options(archive));
-    words.join(" ")
+    let command = PrintedCommand::new("extract").path(download::local_path(archive));
+    let command = if member.is_empty() { command } else { command.path(member) };
+    command
+        .flag("--to")
+        .shell_text(target)
+        .flag("--keep-privileges")
+        // An earlier step has checked the members' content. For a registry, that takes longer than extracting.
+        .option("--skip-content", "**")
+        .options("--severity", accepted_findings(archive).map(|code| format!("{}=warning", code.id)))
+        .shell_text(decryption_options(archive).join(" "))
+        .to_string()
 }
 
 /// Returns the commands that extract the directory `member` of an archive as `target`, which must not exist. They first

@@ -25,7 +25,7 @@ pub use successors::is_successor;
 pub use target::{DtrPorts, RestoreTarget};
 pub use ucp::ucp_restore_command;
 
-use veritar_core::shell_quoted;
+use veritar_core::PrintedCommand;
 use veritar_history::cluster::registry_origin::{belongs_to_dtr, belongs_to_msr_3};
 use veritar_history::cluster::{AuditedArchive as _, PartKind};
 use veritar_history::document::ArchiveRecord;
@@ -180,37 +180,32 @@ impl<'a> ClusterRestore<'a> {
         self.archives().any(|archive| archive.part() == Some(kind))
     }
 
-    /// Returns the options without which the archives would not pass, each after a space.
-    pub fn verdict_options(self) -> String {
+    /// Adds the options without which the archives would not pass.
+    pub fn add_verdict_options(self, command: PrintedCommand) -> PrintedCommand {
         let archives: Vec<&ArchiveRecord> = self.archives().collect();
-        [&[Reading::of(&archives, self.options).to_string()], &self.options.rules[..]].concat().join(" ")
+        Reading::of(&archives, self.options).add_to(command).shell_text(self.options.rules.join(" "))
     }
 
     /// Returns the step that verifies the archives again on the target machine. A restore from a damaged archive would
     /// delete more than it brings back.
     fn verification(self) -> Step {
-        let mut command = "veritar verify".to_owned();
+        let mut command = PrintedCommand::new("verify");
         let mut needs = Vec::new();
         if !self.archives().all(crate::is_remote) {
             needs.push("the archives on this machine; if their paths differ, run `veritar audit` there".to_owned());
         }
         for (option, file) in self.secrets() {
-            command += " ";
-            command += option;
+            command = command.shell_text(option);
             needs.push(format!("{file}, in the current directory, with mode 0600"));
         }
         if self.archives().any(crate::is_unauthenticated) {
-            command += " --allow-unauthenticated";
+            command = command.flag("--allow-unauthenticated");
         }
-        command += &self.verdict_options();
-        for archive in self.archives() {
-            command += " ";
-            command += &shell_quoted(&download::local_path(archive));
-        }
+        let command = self.add_verdict_options(command).paths(self.archives().map(download::local_path));
         Step {
             action: "Verify the archives where they will be restored".to_owned(),
             needs,
-            commands: shell([command]),
+            commands: shell([command.to_string()]),
             check: Some("the last line begins with PASS".to_owned()),
             is_read_only: true,
             ..Step::default()

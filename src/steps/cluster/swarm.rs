@@ -6,7 +6,7 @@
 use core::net::{IpAddr, SocketAddr};
 use veritar_history::cluster::SWARM_LOCK;
 
-use veritar_core::shell_quoted;
+use veritar_core::{PrintedCommand, shell_quoted};
 use veritar_history::document::ArchiveRecord;
 
 use super::Step;
@@ -105,7 +105,7 @@ fn unpack(archive: &ArchiveRecord) -> Step {
     commands.push(format!("rm -rf {unpacked}/{{docker-state.json,state.json,worker}}"));
     if is_locked(archive) {
         let keys = archive.opened_with.as_ref().map_or("--unlock-key-file unlock-key", |options| &options.unlock);
-        commands.push(format!("veritar unlock-swarm {unpacked} {keys}"));
+        commands.push(PrintedCommand::new("unlock-swarm").shell_text(&unpacked).shell_text(keys).to_string());
     }
     commands.extend([
         "systemctl stop docker.socket docker".to_owned(),

@@ -8,7 +8,7 @@ use std::io;
 use std::sync::mpsc::{Receiver, Sender, channel};
 
 use bytes::Bytes;
-use veritar_core::{KnownSecrets, Secret, SecretProvider, to_usize};
+use veritar_core::{KnownSecrets, Secret, SecretProvider, UsedSecret, to_usize};
 use veritar_io::{BufferedSource, CHUNK_BYTES, ChunkStream, JoinedThread, MemorySource, Source};
 
 use super::secrets::MemberSecrets;
@@ -77,6 +77,8 @@ enum Event {
     TookChunk,
     /// The inner thread has reached an encrypted layer. Only the outer thread may call the user's secret provider.
     NeedsSecrets(Sender<KnownSecrets>),
+    /// A secret has opened a layer.
+    Used(UsedSecret),
 }
 
 /// The outer thread's handle to the thread that verifies the inner archive.
@@ -106,6 +108,7 @@ impl<R: MemberReader> InnerThread<R> {
             match self.events.recv() {
                 Ok(Event::TookChunk) => self.queued -= 1,
                 Ok(Event::NeedsSecrets(reply)) => drop(reply.send(secrets.fetch().clone())),
+                Ok(Event::Used(used)) => secrets.note_used(used),
                 // The channel is closed, so the inner thread has ended and needs no more content.
                 Err(_) => return,
             }
@@ -118,8 +121,10 @@ impl<R: MemberReader> InnerThread<R> {
     fn finish(self, secrets: &mut MemberSecrets<'_>) -> R::Output {
         drop(self.chunks);
         for event in self.events {
-            if let Event::NeedsSecrets(reply) = event {
-                let _ = reply.send(secrets.fetch().clone());
+            match event {
+                Event::TookChunk => {}
+                Event::NeedsSecrets(reply) => drop(reply.send(secrets.fetch().clone())),
+                Event::Used(used) => secrets.note_used(used),
             }
         }
         self.thread.join().unwrap_or_else(|error| R::not_read(&error.to_string()))
@@ -159,5 +164,9 @@ impl SecretProvider for OuterSecrets {
 
     fn secret_keys(&mut self) -> io::Result<Vec<Secret>> {
         Ok(self.fetch().secret_keys)
+    }
+
+    fn note_used(&mut self, used: UsedSecret) {
+        let _ = self.0.send(Event::Used(used));
     }
 }

@@ -281,7 +281,8 @@ impl InnerArchive {
             second_pass.run_if_needed(evaluator.files(), &options.read)?;
         }
         let survey = read.verified.as_ref().and_then(|verified| verified.survey.as_ref());
-        let required = survey.map(|survey| survey.answer(&requirements)).unwrap_or_default();
+        let required =
+            survey.map(|survey| survey.answer(&requirements, read.read_outcome.condition())).unwrap_or_default();
         let is_encrypted = read.read_outcome.layers.iter().any(|layer| layer.encrypted)
             || read.read_outcome.has_zip_password()
             || read.verified.as_ref().is_some_and(|verified| verified.has_encrypted_members);

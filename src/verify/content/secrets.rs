@@ -2,7 +2,7 @@
 
 use std::io;
 
-use veritar_core::{KnownSecrets, Secret, SecretProvider};
+use veritar_core::{KnownSecrets, Secret, SecretKind, SecretProvider, UsedSecret};
 
 /// Fetches the user's secrets once, when the first member needs them.
 ///
@@ -14,6 +14,9 @@ pub(super) struct MemberSecrets<'s> {
     pub(super) ordinary_tries: Option<u32>,
     is_ordinary: bool,
     none: KnownSecrets,
+    /// The first passphrase that has opened a member.
+    first_passphrase: Option<Secret>,
+    pub(super) has_used_several_passphrases: bool,
     /// The error that occurred if the secrets could not be fetched.
     pub(super) error: Option<io::Error>,
 }
@@ -26,6 +29,8 @@ impl<'s> MemberSecrets<'s> {
             ordinary_tries: None,
             is_ordinary: false,
             none: KnownSecrets::default(),
+            first_passphrase: None,
+            has_used_several_passphrases: false,
             error: None,
         }
     }
@@ -65,5 +70,12 @@ impl SecretProvider for MemberSecrets<'_> {
 
     fn secret_keys(&mut self) -> io::Result<Vec<Secret>> {
         Ok(self.fetch().secret_keys.clone())
+    }
+
+    fn note_used(&mut self, used: UsedSecret) {
+        if used.kind == SecretKind::Passphrase {
+            let first = self.first_passphrase.get_or_insert_with(|| used.secret.clone());
+            self.has_used_several_passphrases |= first.reveal() != used.secret.reveal();
+        }
     }
 }

@@ -19,14 +19,15 @@ pub struct WantedDigest {
 }
 
 impl WantedDigest {
-    /// Returns the first whole digest in a line of a list, as `sha256sum` or a spreadsheet writes it.
-    pub fn in_line(line: &str) -> Option<Self> {
+    /// Returns the digests in a line of a list, whatever separates them.
+    pub fn in_line(line: &str) -> Vec<Self> {
         // In the format of BSD, the name of the file comes first.
         let is_tagged = ["MD5", "SHA"].iter().any(|tag| line.starts_with(tag));
-        let line = if is_tagged { line.rsplit('=').next().unwrap_or(line) } else { line };
+        let line = line.rsplit_once(") = ").filter(|_| is_tagged).map_or(line, |(_, digest)| digest);
         let words = line.split(|letter: char| !letter.is_ascii_alphanumeric());
-        let mut whole = words.filter(|word| ALGORITHMS.iter().any(|(_, digits)| *digits == word.len()));
-        whole.find_map(|word| word.parse().ok()).or_else(|| line.parse().ok())
+        let whole = words.filter(|word| ALGORITHMS.iter().any(|(_, digits)| *digits == word.len()));
+        let digests: Vec<Self> = whole.filter_map(|word| word.parse().ok()).collect();
+        if digests.is_empty() { line.parse().into_iter().collect() } else { digests }
     }
 }
 

@@ -6,7 +6,7 @@ use std::sync::atomic::{AtomicU64, Ordering};
 use bytes::Bytes;
 use veritar_archive::{ContentKind, ContentOrigin, FileName, Sink, Treatment, classify, treatment};
 use veritar_core::code::{self, Severity};
-use veritar_core::{Area, KnownSecrets, escaped_short, to_u64};
+use veritar_core::{ArchiveCondition, Area, KnownSecrets, escaped_short, to_u64};
 use veritar_io::{BufferedSource, ConsumerThread};
 
 use crate::archive::Archive;
@@ -55,15 +55,18 @@ impl Packing {
 pub struct Gaps {
     described: Vec<String>,
     count: u64,
+    /// Whether an inner archive was read to its end, but may lack members, such as a tar without its end marker.
+    pub has_doubt: bool,
 }
 
 impl Gaps {
     pub(super) fn add(&mut self, path: &[u8], reason: &str) {
-        self.merge(Self { described: vec![format!("{}: {reason}", escaped_short(path))], count: 1 });
+        self.merge(Self { described: vec![format!("{}: {reason}", escaped_short(path))], count: 1, has_doubt: false });
     }
 
     pub(super) fn merge(&mut self, other: Self) {
         self.count += other.count;
+        self.has_doubt |= other.has_doubt;
         self.described.extend(other.described);
         self.described.truncate(MAX_DESCRIBED_GAPS);
     }
@@ -83,8 +86,18 @@ pub(super) struct InnerArchives {
     unpacked_bytes: AtomicU64,
 }
 
-/// The sink of an inner archive unless that is unreadable or forged, and the first error.
-pub(super) type InnerResult<S> = (Option<S>, Option<String>);
+struct InnerResult<S> {
+    /// It is absent if nothing that it has received can be trusted.
+    sink: Option<S>,
+    error: Option<String>,
+    condition: ArchiveCondition,
+}
+
+impl<S> InnerResult<S> {
+    fn failed(error: String) -> Self {
+        Self { sink: None, error: Some(error), condition: ArchiveCondition::Unchecked }
+    }
+}
 
 impl InnerArchives {
     pub(super) fn new(options: &ReadOptions, secrets: KnownSecrets) -> Arc<Self> {
@@ -111,7 +124,7 @@ impl InnerArchives {
         let (shared, path) = (Arc::clone(self), path.to_vec());
         let thread = ConsumerThread::spawn("inner-archive", move |chunks| {
             let archive = Archive::inside("", &path, Box::new(BufferedSource::new(chunks)));
-            shared.read(archive, new_sink).unwrap_or_else(|error| (None, Some(error.to_string())))
+            shared.read(archive, new_sink).unwrap_or_else(|error| InnerResult::failed(error.to_string()))
         });
         thread.map(InnerReading).map_err(|error| error.to_string())
     }
@@ -126,7 +139,7 @@ impl InnerArchives {
 
         let (outcome, sink) = reader.walk(sink)?.settle().into_parts();
         if outcome.is_stopped() {
-            return Ok((None, Some(TOO_LARGE.to_owned())));
+            return Ok(InnerResult::failed(TOO_LARGE.to_owned()));
         }
         // Nothing is hidden in intact layers around nothing.
         let harmless = [&code::SOURCE_EMPTY, &code::TAR_NO_MEMBERS];
@@ -134,7 +147,7 @@ impl InnerArchives {
             .all_findings()
             .filter(|finding| finding.severity == Severity::Error && !harmless.contains(&finding.code));
         let error = errors.find(|error| !outcome.is_complete() || Area::of(error.code) != Area::Source);
-        Ok((sink, error.map(|error| error.message.clone())))
+        Ok(InnerResult { sink, error: error.map(|error| error.message.clone()), condition: outcome.condition() })
     }
 }
 
@@ -147,7 +160,9 @@ impl<S: Send + 'static> InnerReading<S> {
 
     /// Returns the sink, and adds any error to the `gaps`.
     pub(super) fn finish(self, path: &[u8], gaps: &mut Gaps) -> Option<S> {
-        let (sink, error) = self.0.finish().unwrap_or_else(|error| (None, Some(error.to_string())));
+        let InnerResult { sink, error, condition } =
+            self.0.finish().unwrap_or_else(|error| InnerResult::failed(error.to_string()));
+        gaps.has_doubt |= condition == ArchiveCondition::PossiblyDamaged;
         if let Some(error) = error {
             gaps.add(path, &error);
         }

@@ -66,6 +66,8 @@ pub struct DeepResults {
     document_line: Option<MatchingLine>,
     /// The members that could not be searched completely.
     pub gaps: Gaps,
+    /// Whether an inner archive is incremental, so that it only lists some of its files.
+    pub has_inner_increment: bool,
     /// The directory with all files.
     pub shared: SharedDirectory,
 }
@@ -246,6 +248,7 @@ impl DeepSearch {
             self.add_hit(hit);
         }
         self.results.replaced.append(&mut inner.replaced);
+        self.results.has_inner_increment |= inner.has_inner_increment;
         self.results.unsearchable += inner.unsearchable;
         self.results.gaps.merge(inner.gaps);
     }
@@ -283,6 +286,8 @@ impl Sink for DeepSearch {
     fn entry(&mut self, entry: &Entry<'_>) -> MemberAction {
         self.results.newest = self.results.newest.max(Some(entry.mtime.seconds));
         self.results.shared.add(entry);
+        self.results.has_inner_increment |=
+            self.depth > 0 && entry.kind == EntryKind::Directory && entry.stored_size > 0;
         let skipped_bytes = if entry.kind.is_file() { 0 } else { entry.stored_size.min(INNER_ALLOWANCE) };
         if self.charge(MEMBER_BYTES + skipped_bytes).is_break() {
             return MemberAction::Stop;

@@ -73,7 +73,8 @@ impl Query {
         self.is_nested || self.name.names_inner_archive()
     }
 
-    pub(super) fn needs_content(&self) -> bool {
+    /// Whether the content of a member decides if it matches.
+    pub fn needs_content(&self) -> bool {
         self.content.is_some() || self.digest.is_some()
     }
 }

@@ -26,6 +26,7 @@ use std::io;
 use std::path::{Path, PathBuf};
 
 use veritar_archive::DiskDirectory;
+use veritar_core::ArchiveCondition;
 
 use crate::compare::members::{PathFilter, Property, TooManyMembers};
 use crate::options::Progress;
@@ -50,6 +51,8 @@ pub struct DirectoryOptions<'a> {
     pub is_copy: bool,
     /// Whether the members come from a listing instead of an archive.
     pub is_listing: bool,
+    /// The condition of the archive, which decides whether a file without a member is missing.
+    pub condition: ArchiveCondition,
     /// Selects files by their paths relative to `directory`.
     pub filter: &'a PathFilter,
     /// The properties that are not compared.

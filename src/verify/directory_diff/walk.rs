@@ -4,7 +4,7 @@ use std::borrow::Cow;
 use std::io;
 
 use veritar_archive::{DiskDirectory, FileStatus};
-use veritar_core::{Entry, EntryKind, to_usize};
+use veritar_core::{Entry, EntryKind, Place, to_usize};
 
 use super::DirectoryOptions;
 use super::age::{Age, Placement, Timeline};
@@ -310,6 +310,10 @@ impl<'a> Walker<'a> {
         self.results.release(level.path.len());
         let Some(absent) = self.absent.take_if(|absent| absent.path == level.path) else { return Ok(()) };
 
+        if !self.options.condition.proves_absence(Place::Top) {
+            return Ok(());
+        }
+
         let has_old_files = absent.files.missing + absent.files.uncertain > 0;
         let is_expected_in_archive =
             self.archive.stores_directories() && !absent.holds_archive && self.options.filter.matches(&level.path);
@@ -400,6 +404,9 @@ impl<'a> Walker<'a> {
         } else {
             (FileState::Uncertain, false)
         };
+        if state != FileState::Newer && !self.options.condition.proves_absence(Place::Top) {
+            return self.add_unchecked(file, "it may be in the part of the archive that could not be read".to_owned());
+        }
 
         let Some(absent) = &mut self.absent else { return self.results.add(file, state, Detail::Absent) };
         absent.has_moved_files |= is_moved;

@@ -39,7 +39,7 @@ use crate::records::data_key_path;
 use crate::salvaging::{damage_without_salvaging, read_to_salvage, salvage_context};
 use crate::settle::{ComparedRecords, ReadOutcome, RequiredEncryption, Unsettled, is_named_like_encrypted};
 use collector::FindingCollector;
-use non_archive::{about_decrypted, code_for_non_archive, other_content};
+use non_archive::{about_decrypted, code_for_non_archive, is_backup_of_key, other_content};
 use secrets::CheckedSecrets;
 
 /// Reads `archive` and passes its members to `sink`.
@@ -338,7 +338,11 @@ impl ArchiveReader {
                 // Salvaging skips ahead to the first valid header.
                 Some(_) if self.salvaged.is_some() && has_member(layer)? => ContentKind::Tar,
                 Some((code, message)) => {
-                    let code = code_for_non_archive(code, kind, name);
+                    let code = if is_decrypted && is_backup_of_key(code, name, layer.peek(HEAD_BYTES)?) {
+                        &code::SOURCE_UNRECOGNISED
+                    } else {
+                        code_for_non_archive(code, kind, name)
+                    };
                     let message = if is_decrypted { about_decrypted(code, kind, message) } else { message };
                     let mut finding = Finding::new(code, Location::at(stack.depth, 0), message);
                     if !self.decodes_anything || self.salvage || stack.formats.is_empty() || kind == ContentKind::Empty

@@ -26,6 +26,18 @@ pub(super) fn code_for_non_archive(detected: &'static Code, kind: ContentKind, n
     if is_failed_backup && detected == &code::SOURCE_UNRECOGNISED { &code::SOURCE_NO_ARCHIVE } else { detected }
 }
 
+/// Whether decrypted content that begins with `head` is a key, which is worth a backup. `detected` is the code from
+/// the detection of its format.
+pub(super) fn is_backup_of_key(detected: &Code, name: FileName<'_>, head: &[u8]) -> bool {
+    let is_start_of_key = |line: &[u8]| {
+        let is_armored = line.starts_with(b"-----BEGIN ") && memchr::memmem::find(line, b" KEY").is_some();
+        is_armored || line.starts_with(b"AGE-SECRET-KEY-") || line.starts_with(b"SWMKEY-1-")
+    };
+    let mut lines = head.split(|byte| *byte == b'\n').map(<[u8]>::trim_ascii);
+    let is_key = *detected == code::OPENPGP_NO_MESSAGE || lines.any(is_start_of_key);
+    is_key && !name.promise().is_backup()
+}
+
 /// Adapts a `message` to decrypted content. That may be a key or a password, so only an error message is quoted.
 pub(super) fn about_decrypted(code: &Code, kind: ContentKind, message: String) -> String {
     if kind == ContentKind::ErrorMessage || ![&code::SOURCE_NO_ARCHIVE, &code::SOURCE_UNRECOGNISED].contains(&code) {

@@ -9,7 +9,7 @@ use std::io::{self, Cursor};
 
 use bytes::Bytes;
 use veritar_core::code::{self, Code, Severity};
-use veritar_core::{ArchiveCondition, Finding, KnownSecrets, Location, escaped_short, shell_quoted, to_usize};
+use veritar_core::{ArchiveCondition, Finding, KnownSecrets, Location, escaped_short, to_usize};
 use veritar_envelope::Integrity;
 use veritar_io::{ArchivePath, ReadAt};
 
@@ -111,9 +111,7 @@ impl Advice<'_> {
                 None if is_trial_affordable(&*content, &assessment) => String::new(),
                 None => " if they were written for this version of it".to_owned(),
             };
-            let command = format!("veritar repair {} --to FILE", shell_quoted(&self.archive.name()));
-            let message =
-                format!("the PAR2 files next to the archive can repair it{condition} ({assessment}); run `{command}`");
+            let message = format!("the PAR2 files next to the archive can repair it{condition} ({assessment})");
             return Ok(Some((&code::SOURCE_REPAIRABLE, message)));
         };
         Ok(Some((&code::SOURCE_NOT_REPAIRABLE, format!("the PAR2 files next to the archive {refusal}"))))

@@ -135,6 +135,9 @@ pub fn assess_members(
     if summary.format == Format::File && proof.has_gap(&(0..u64::MAX)) {
         mark_damaged_unless_digest_matches(&mut members);
     }
+    if archive.has_failed_checksum {
+        mark_only_unproved_file(&mut members);
+    }
 
     // Only the user's lists can show that a member is missing. A list inside the archive may name files that were never
     // packed.
@@ -176,6 +179,16 @@ fn mark_damaged_unless_digest_matches(files: &mut [AssessedMember]) {
         if file.facts.comparison != ListComparison::Match {
             file.condition = Condition::Damaged;
         }
+    }
+}
+
+/// Blames a failed checksum on the only file that nothing proves.
+fn mark_only_unproved_file(members: &mut [AssessedMember]) {
+    let is_candidate =
+        |member: &&mut AssessedMember| member.facts.kind.is_file() && member.condition != Condition::Proved;
+    let mut candidates = members.iter_mut().filter(is_candidate);
+    if let (Some(only), None) = (candidates.next(), candidates.next()) {
+        mark_damaged_unless_digest_matches(std::slice::from_mut(only));
     }
 }
 

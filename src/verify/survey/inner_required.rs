@@ -1,6 +1,6 @@
 //! Passes required patterns to an inner archive, and its matches back to the outer one.
 
-use veritar_core::{escaped, normalized};
+use veritar_core::{ArchiveCondition, Place, escaped, normalized};
 use veritar_history::stable_path;
 use veritar_rule::RequiredPattern;
 
@@ -12,6 +12,8 @@ pub(super) enum Presence {
     /// Only an inner archive has one. The text is the pattern that would match it.
     Deeper(String),
     Absent,
+    /// The place where it would be was not read completely.
+    Unknown,
 }
 
 /// The result for one pattern of the outer archive.
@@ -54,8 +56,12 @@ impl InnerRequirements {
         self.requirements.iter().map(|requirement| requirement.pattern.clone()).collect()
     }
 
-    /// `presences` are the results for [`Self::patterns`].
-    pub(super) fn matches(&self, presences: impl Iterator<Item = Presence>) -> Vec<InnerMatch> {
+    /// `presences` are the results for [`Self::patterns`], in an inner archive that is in `condition`.
+    pub(super) fn matches(
+        &self,
+        presences: impl Iterator<Item = Presence>,
+        condition: ArchiveCondition,
+    ) -> Vec<InnerMatch> {
         let mut matches = Vec::new();
         for (requirement, presence) in self.requirements.iter().zip(presences) {
             let presence = match presence {
@@ -65,7 +71,9 @@ impl InnerRequirements {
                 Presence::Present(rest) | Presence::Deeper(rest) => {
                     Presence::Deeper(format!("{}!{rest}", self.archive))
                 }
-                Presence::Absent => continue,
+                Presence::Absent | Presence::Unknown if !requirement.is_named => continue,
+                Presence::Absent if condition.proves_absence(Place::Top) => Presence::Absent,
+                Presence::Absent | Presence::Unknown => Presence::Unknown,
             };
             matches.push(InnerMatch { pattern: requirement.outer_pattern.clone(), presence });
         }

@@ -2,7 +2,10 @@
 
 use std::collections::HashSet;
 
-use veritar_core::{Entry, EntryKind, Finding, Location, clipped_path, code, escaped, escaped_short, normalized};
+use veritar_core::{
+    ArchiveCondition, Entry, EntryKind, Finding, Location, Place, clipped_path, code, escaped, escaped_short,
+    normalized,
+};
 use veritar_history::{RequiredFiles, RequiredMatches, advice_for_required, stable_path};
 use veritar_rule::{RequiredMatcher, RequiredPattern};
 
@@ -17,6 +20,9 @@ struct Requirement {
     first_match: Option<String>,
     /// The pattern for the first match with content, with its directory.
     whole_pattern: Option<String>,
+    /// How many of the members that the pattern leads into are named like archives, and how many of those were opened.
+    inner_archives: u64,
+    opened_archives: u64,
 }
 
 pub(super) struct RequiredPaths {
@@ -34,6 +40,8 @@ impl RequiredPaths {
             matches: RequiredMatches::default(),
             first_match: None,
             whole_pattern: None,
+            inner_archives: 0,
+            opened_archives: 0,
         };
         Self { requirements: patterns.into_iter().map(requirement).collect(), matcher, empty: HashSet::new() }
     }
@@ -62,6 +70,7 @@ impl RequiredPaths {
         for index in self.matcher.matches_of_archive(path) {
             let Some(requirement) = self.requirements.get_mut(index) else { continue };
             requirement.matches.add(clipped_path(path), false);
+            requirement.inner_archives += u64::from(has_content && is_named_like_archive(path));
         }
         for index in self.matcher.matches(path) {
             let Some(requirement) = self.requirements.get_mut(index) else { continue };
@@ -76,6 +85,8 @@ impl RequiredPaths {
 
     pub(super) fn add_inner(&mut self, path: &[u8], inner: &InnerMatch) {
         for requirement in self.requirements.iter_mut().filter(|own| own.pattern.as_str() == inner.pattern) {
+            let is_named = requirement.pattern.inside(path).is_some();
+            requirement.opened_archives += u64::from(is_named && is_named_like_archive(path));
             match &inner.presence {
                 Presence::Present(pattern) => {
                     requirement.matches.add(path, true);
@@ -83,13 +94,21 @@ impl RequiredPaths {
                 }
                 Presence::Deeper(pattern) => requirement.matches.inner_pattern = Some(pattern.clone()),
                 Presence::Absent => {}
+                Presence::Unknown => requirement.matches.is_unknown = true,
             }
+        }
+    }
+
+    pub(super) fn add_unread(&mut self, path: &[u8]) {
+        for requirement in self.requirements.iter_mut().filter(|own| own.pattern.inside(path).is_some()) {
+            requirement.matches.is_unknown = true;
         }
     }
 
     pub(super) fn presences(&self) -> impl Iterator<Item = Presence> {
         self.requirements.iter().map(|own| match (&own.whole_pattern, &own.matches.inner_pattern) {
             (Some(pattern), _) if !own.matches.present.is_empty() => Presence::Present(pattern.clone()),
+            _ if !own.has_read_inner_archives() => Presence::Unknown,
             (_, Some(pattern)) => Presence::Deeper(pattern.clone()),
             _ => Presence::Absent,
         })
@@ -116,6 +135,7 @@ impl RequiredPaths {
         let mut files = RequiredFiles::default();
         for requirement in &self.requirements {
             let mut matches = requirement.matches.clone();
+            matches.is_unknown = matches.present.is_empty() && !requirement.has_read_inner_archives();
             if !matches.present.is_empty() {
                 matches.inner_pattern = None;
             } else if is_confidential {
@@ -126,9 +146,9 @@ impl RequiredPaths {
         files
     }
 
-    pub(super) fn check(&self) -> (usize, Vec<Finding>) {
+    pub(super) fn check(&self, condition: ArchiveCondition) -> (usize, Vec<Finding>) {
         let unmet = self.requirements.iter().filter(|requirement| requirement.matches.present.is_empty());
-        (self.requirements.len(), unmet.map(Requirement::finding).collect())
+        (self.requirements.len(), unmet.map(|requirement| requirement.finding(condition)).collect())
     }
 }
 
@@ -142,9 +162,23 @@ fn with_directory(pattern: &str, path: &[u8]) -> String {
     }
 }
 
+fn is_named_like_archive(path: &[u8]) -> bool {
+    crate::has_archive_suffix(&String::from_utf8_lossy(path))
+}
+
 impl Requirement {
-    fn finding(&self) -> Finding {
+    /// Whether all inner archives that the pattern leads into were read completely.
+    fn has_read_inner_archives(&self) -> bool {
+        !self.matches.is_unknown && self.opened_archives >= self.inner_archives
+    }
+
+    fn finding(&self, condition: ArchiveCondition) -> Finding {
         let pattern = escaped_short(self.pattern.as_str().as_bytes());
+        if !condition.proves_absence(Place::Inner { is_read: self.has_read_inner_archives() }) {
+            let place = if condition.proves_absence(Place::Top) { "an inner archive" } else { "the archive" };
+            let message = format!("--require {pattern} cannot be decided, because {place} was not read completely");
+            return Finding::new(&code::AUDIT_REQUIRED_UNKNOWN, Location::whole(), message);
+        }
         let message = match &self.first_match {
             Some(path) => format!("--require {pattern} matches {path}, but no file with content"),
             None => format!("--require {pattern} matches no member"),

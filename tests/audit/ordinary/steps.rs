@@ -64,6 +64,7 @@ fn postgres_dumps_come_back_on_a_new_server() {
         r#"{POSTGRES}
         pg_dump shop | gzip > b/plain.sql.gz; pg_dump --clean shop > b/clean.sql; pg_dump -Fc shop > b/custom.dump
         pg_dump -Ft shop > b/tarred.tar; pg_dump -Fd shop -f b/directory
+        veritar show b/tarred.tar | grep -q 'goods (.* bytes)'
         pg_dump --clean --create shop > b/create.sql; pg_dumpall > b/all.sql; pg_dumpall --clean > b/allclean.sql
         for member in custom.dump tarred.tar directory; do
             mkdir -p in-$member/db; cp -r b/$member in-$member/db; seq 9 > in-$member/readme

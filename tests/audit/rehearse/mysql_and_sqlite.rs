@@ -74,6 +74,22 @@ fn mariadb_steps_restore_what_the_rehearsal_does() {
 
 #[test]
 #[ignore = "nightly: starts a MariaDB server for each case"]
+fn only_a_broken_row_fails_whatever_the_version_is() {
+    if !can_run("mariadb-install-db") {
+        return;
+    }
+    let verdict = |statement: &str| {
+        let shell =
+            Shell::new(&format!("printf 'CREATE TABLE `t` (a text) ENGINE=InnoDB;\\n{statement};\\n' > db.sql"));
+        shell.run("veritar rehearse db.sql").0
+    };
+    assert_eq!(verdict("INSERT INTO t VALUES (1)"), 0);
+    assert_eq!(verdict("INSERT INTO t VALUES (Ann Smith)"), 1);
+    assert_eq!(verdict("INSERT INTO t VALUES (1);\\nCREATE TABLE u (a type_of_a_later_version(1) x)"), 3);
+}
+
+#[test]
+#[ignore = "nightly: starts a MariaDB server for each case"]
 fn mariadb_dumps_that_lose_data_fail() {
     if !can_run("mariadb-install-db") {
         return;

@@ -29,7 +29,7 @@ fn the_default_fails_placeholders_and_prints_a_command_that_passes() {
     for product in ["ucp", "dtr", "dtr-images"] {
         let report = shell.fails(&format!("veritar verify {product}.tar"), 1, &[]);
         let command = report.lines().find(|line| line.starts_with("  veritar verify")).unwrap();
-        assert!(command.contains(&format!("vendor-{product} ")), "{report}");
+        assert!(command.ends_with(&format!("vendor-{product}")), "{report}");
         assert!(shell.ok(command).contains("names and counts only"));
     }
     assert_eq!(rule_sets(&verify(&shell, "ucp.tar").1), ["ucp-unknown"]);

@@ -19,7 +19,6 @@ use crate::cli::args::archive_path::file_parser;
 use crate::cli::args::secrets::Secrets;
 use crate::cli::args::{CharsetArgs, ReadArgs, options};
 use crate::cli::read::archive_files::ArchiveFiles;
-use crate::cli::read::cat_command::print_extraction;
 use crate::cli::read::charset;
 use crate::cli::read::inspect::{self, ArchiveCount};
 use crate::cli::read::member_names::{MemberNames, may_lead_into_archive};
@@ -169,9 +168,20 @@ pub(crate) fn run(args: &Cat) -> Result<Exit, CliError> {
         print_similar(&writer.similar, &prefix);
     }
     if let Some(directory) = writer.directory {
-        print_extraction(&args.archive, &args.volumes, &args.reading, &[prefix, directory].concat());
+        print_extraction(args, &[prefix, directory].concat());
     }
     Ok(exit.or_not_found())
+}
+
+/// Tells the user how to extract the directory that is stored as `path`.
+fn print_extraction(args: &Cat, path: &[u8]) {
+    let mut command = args.reading.command("extract", &args.archive);
+    if !args.volumes.is_empty() {
+        command = args.volumes.iter().fold(command.flag("--volumes"), |command, volume| volume.add_to(command));
+    }
+    let path = path.strip_suffix(b"/").filter(|path| !path.is_empty()).unwrap_or(path);
+    output::print_note("to extract the directory, run:");
+    output::print_message(&format!("  {}", command.option("--to", "restored").operand(listed_name(path))));
 }
 
 fn print_similar(similar: &SimilarPaths, prefix: &[u8]) {

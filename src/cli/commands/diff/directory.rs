@@ -65,6 +65,7 @@ pub(super) fn run(
         clues: StartClues { given, receipt: receipt.as_ref(), name, modified, born, now: Timestamp::now() },
         is_copy: args.since.is_some_and(|since| since.is_now),
         is_listing,
+        condition: reader.last_condition,
         filter,
         ignored: &ignored(args),
         one_file_system: args.one_file_system,

@@ -157,6 +157,7 @@ pub(crate) fn run(args: &Diff) -> Result<Exit, CliError> {
         stored,
         exit: Exit::Pass,
         condition: ArchiveCondition::Intact,
+        last_condition: ArchiveCondition::Intact,
         last_read,
         unchanged_to: None,
     };
@@ -209,6 +210,7 @@ fn compare_sides(mut reader: SideReader<'_>, filter: &PathFilter) -> Result<Exit
     if !reader.members(old, add_old)? {
         return Ok(reader.exit);
     }
+    let old_condition = reader.last_condition;
     reader.unchanged_to = Some(Rc::clone(&comparison));
     let add_new = |member| below_top(member, &mut shared[1]).map_or(Ok(()), |new| comparison.borrow_mut().add_new(new));
     if !reader.members(new, add_new)? {
@@ -218,7 +220,13 @@ fn compare_sides(mut reader: SideReader<'_>, filter: &PathFilter) -> Result<Exit
         let message = "--strip-components: the files of an archive do not all share that many directories; use fewer";
         return Err(CliError::Usage(message.to_owned()));
     }
-    let differences = comparison.take().finish(filter);
+    let differences = comparison.take().finish(filter, [old_condition, reader.last_condition]);
+    // A listing of a damaged archive is no error by itself.
+    if differences.counts().unknown > 0
+        && ![ArchiveCondition::Intact, ArchiveCondition::Unchecked].contains(&reader.condition)
+    {
+        reader.exit = reader.exit.worse(Exit::Fail);
+    }
     let exit = show(Compared::Members(&differences), &reader)?;
     if args.strip_components == 0 && exit != Exit::Pass {
         top_directory::suggest_stripping(&shared);
@@ -339,6 +347,8 @@ struct SideReader<'a> {
     exit: Exit,
     /// The worst condition of the sides so far.
     condition: ArchiveCondition,
+    /// The condition of the side that was read last.
+    last_condition: ArchiveCondition,
     /// The facts about the archive that was read last. A listing leaves them unchanged.
     last_read: ReadFacts,
     /// Receives the files that an incremental archive only lists.
@@ -460,7 +470,7 @@ impl SideReader<'_> {
                     None => ControlFlow::Continue(()),
                 })?;
                 warn_about_listed_archive(&name, condition);
-                self.condition = self.condition.max(condition);
+                (self.condition, self.last_condition) = (self.condition.max(condition), condition);
                 return Ok(true);
             }
         };
@@ -496,7 +506,7 @@ impl SideReader<'_> {
             self.exit = self.exit.worse(Exit::Fail);
         }
         let (condition, sink_result) = inspected.result();
-        self.condition = self.condition.max(condition);
+        (self.condition, self.last_condition) = (self.condition.max(condition), condition);
         self.exit = self.exit.worse(condition);
         Ok(sink_result.is_some())
     }

@@ -15,13 +15,14 @@ use std::sync::Arc;
 use clap::{Args, ValueEnum, ValueHint};
 use veritar_archive::{OwnerSource, Staging};
 use veritar_core::code::Severity;
-use veritar_core::{escaped_message, escaped_path};
+use veritar_core::{PrintedCommand, escaped_message, escaped_path};
 use veritar_io::ArchivePath;
 use veritar_verify::{
     Archive, ArchiveInput, ExtractError, ExtractOptions, PathFilter, Record, SalvageRequest, extract_into,
     extract_salvaged, staging_for,
 };
 
+use self::advice::Attempt;
 use crate::cli::args::archive_path::file_parser;
 use crate::cli::args::given_records::{self, GivenRecords};
 use crate::cli::args::inputs::Inputs;
@@ -34,7 +35,6 @@ use crate::cli::terminal::exit::{CliError, Exit};
 use crate::cli::terminal::output;
 use crate::cli::terminal::progress::{Bar, BatchProgress};
 use crate::cli::terminal::signals::Signals;
-use crate::cli::terminal::url_secrets::without_url_secrets;
 use result::Finished;
 
 /// The steps of a repair are announced only for archives above this size, or of unknown size.
@@ -208,9 +208,7 @@ impl ExtractArgs {
             return Err(CliError::Usage(problem.to_owned()));
         }
         if self.salvage {
-            output::print_note(
-                "--salvage repairs only the outer archive; to salvage the inner one, write it out with `veritar cat`",
-            );
+            output::print_note("--salvage repairs only the outer archive");
         }
         Ok(())
     }
@@ -307,7 +305,10 @@ pub(crate) fn run(args: &ExtractArgs, typed: &[OsString]) -> Result<Exit, CliErr
         (Err(error), _) => Finished::of_error(error, &with_new_target(typed, &args.to))?,
     };
     let shown = match args.format {
-        ReportFormat::Text => text::write(&mut output::text(), args, &finished),
+        ReportFormat::Text => {
+            let again = Attempt { args, typed: PrintedCommand::typed(&typed[1..]), inside: &options.inside };
+            text::write(&mut output::text(), &again, &finished)
+        }
         ReportFormat::Json | ReportFormat::Jsonl => {
             json::write(&mut output::json(args.format.json_layout()), args, &finished)
         }
@@ -331,16 +332,7 @@ fn with_new_target(typed: &[OsString], target: &Path) -> String {
         .chain((2..).map(|number| format!("restored-{number}")))
         .map(|name| parent.join(name));
     let new = names.find(|path| path.symlink_metadata().is_err()).unwrap_or_default();
-    let mut command = "veritar".to_owned();
-    for [before, word] in typed.array_windows() {
-        let word = match word.to_string_lossy() {
-            _ if before == "--to" || before == "-C" => new.to_string_lossy().into_owned(),
-            word if word.starts_with("--to=") => format!("--to={}", new.display()),
-            word => without_url_secrets(&word),
-        };
-        command = format!("{command} {}", veritar_core::shell_quoted(&word));
-    }
-    escaped_message(&command)
+    PrintedCommand::typed(&typed[1..]).without_option("--to").without_option("-C").option("--to", new).to_string()
 }
 
 fn extract_intact(

@@ -16,7 +16,7 @@ use veritar_verify::document::ExtractionStatus;
 use veritar_verify::{Certainty, Extraction, MemberCounts, RepairChange};
 
 use super::ExtractArgs;
-use super::advice::Advice;
+use super::advice::{Advice, Attempt};
 use super::result::{AppliedRepair, Finished};
 use crate::cli::reports::rows::{RowContent, TextReport};
 use crate::cli::reports::salvaged::{add_members, described};
@@ -25,10 +25,11 @@ const INCREMENTAL_WARNING: &str = "this archive is incremental, so it lacks the 
     all files, extract the full backup, and name all later archives after --increments \
     (tar/incremental)";
 
-pub(super) fn write(out: &mut dyn TextWriter, args: &ExtractArgs, finished: &Finished) -> io::Result<()> {
+pub(super) fn write(out: &mut dyn TextWriter, attempt: &Attempt<'_>, finished: &Finished) -> io::Result<()> {
+    let args = attempt.args;
     match (&finished.extraction, finished.extracted()) {
         (Some(extraction), Some(counts)) => write_extracted(out, args, finished, extraction, counts),
-        (Some(extraction), None) => write_not_extracted(out, args, extraction),
+        (Some(extraction), None) => write_not_extracted(out, attempt, extraction),
         // The caller prints the error.
         (None, _) if finished.error.is_some() => Ok(()),
         (None, _) => write_unreadable(out, args, finished),
@@ -144,16 +145,15 @@ fn add_repair(text: &mut TextReport, args: &ExtractArgs, finished: &Finished, re
     text.add("list", in_target(&names.member_list));
 }
 
-fn write_not_extracted(out: &mut dyn TextWriter, args: &ExtractArgs, extraction: &Extraction) -> io::Result<()> {
-    let outcome = &extraction.outcome;
+fn write_not_extracted(out: &mut dyn TextWriter, attempt: &Attempt<'_>, extraction: &Extraction) -> io::Result<()> {
     let innermost = extraction.innermost();
-    if args.verbose {
+    if attempt.args.verbose {
         write_text(out, &[ArchiveReport::Outcome(Box::new(innermost))], true)?;
     } else {
         write_problems(out, &innermost)?;
     }
 
-    let Advice { sentence, command } = Advice::after_failure(args, outcome);
+    let Advice { sentence, command } = Advice::after_failure(attempt, extraction);
     out.prose("", format!("Nothing was extracted. {sentence}").trim_end())?;
     if let Some(command) = command {
         writeln!(out, "  {command}")?;
@@ -166,7 +166,8 @@ fn write_unreadable(out: &mut dyn TextWriter, args: &ExtractArgs, finished: &Fin
     text.rows("error", finished.damage.iter().map(described));
     text.rows("note", finished.notes.iter().cloned());
     if finished.damage.iter().any(|error| error.location.depth.0 > 0 && Area::of(error.code) == Area::Tar) {
-        text.row("next", "if the content is not an archive, `veritar cat ARCHIVE > FILE` decodes it");
+        let cat = args.reading.command("cat", &args.archive).shell_text("> decoded");
+        text.row("next", format_args!("if the content is not an archive, `{cat}` decodes it"));
     }
     // An inconclusive error, such as a missing passphrase, has a fix that lets a second attempt get further.
     let has_remedy =

@@ -4,11 +4,11 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use jiff::Timestamp;
 use veritar_audit::in_series;
-use veritar_core::{ArchiveCondition, Entry};
+use veritar_core::{ArchiveCondition, Entry, Place, inner_archive_splits};
 use veritar_history::{Grouping, SharedDirectory, TopDirectory};
 use veritar_io::ArchivePath;
 use veritar_report::FoundMember;
-use veritar_verify::Hit;
+use veritar_verify::{Hit, has_archive_suffix};
 
 use super::member_search::ArchiveMembers;
 
@@ -38,6 +38,8 @@ pub(super) struct Succession {
     successors: BTreeMap<String, Successor>,
     /// The path without dates and random words, for each path that has some.
     stable_paths: BTreeMap<Vec<u8>, Vec<u8>>,
+    /// The paths that are in inner archives.
+    inner_paths: BTreeSet<Vec<u8>>,
 }
 
 impl Succession {
@@ -45,6 +47,11 @@ impl Succession {
         let top =
             TopDirectory::of_series(&Vec::from_iter(series.iter().filter_map(|archive| archive.shared_directory())));
         for (hit, _) in series.iter().flat_map(|archive| &archive.found.members) {
+            // A listing does not say which of its members are nested.
+            let is_archive = |(archive, _): (&[u8], _)| has_archive_suffix(&String::from_utf8_lossy(archive));
+            if hit.is_nested || inner_archive_splits(&hit.member.path).any(is_archive) {
+                self.inner_paths.insert(hit.member.path.to_vec());
+            }
             let stable = top.stable_path(hit.undated_path.as_deref().unwrap_or(&hit.member.path));
             if *stable != *hit.member.path {
                 self.stable_paths.entry(hit.member.path.to_vec()).or_insert_with(|| stable.into_owned());
@@ -76,8 +83,21 @@ impl Succession {
 /// The archive that follows another one in its series.
 struct Successor {
     name: String,
-    proves_absence: bool,
+    condition: ArchiveCondition,
+    may_have_others: bool,
+    has_read_inner_archives: bool,
+    is_increment: bool,
     unchanged: BTreeSet<Vec<u8>>,
+}
+
+impl Successor {
+    /// Whether this archive is known to lack a `path` that was not found in it.
+    fn lacks(&self, path: &[u8], is_inner: bool) -> bool {
+        // An increment may only list the inner archive, and leave it unchanged.
+        let is_read = self.has_read_inner_archives && !self.is_increment;
+        let place = if is_inner { Place::Inner { is_read } } else { Place::Top };
+        self.condition.proves_absence(place) && !self.may_have_others && !self.unchanged.contains(path)
+    }
 }
 
 /// Sorts the archives from the oldest to the newest.
@@ -103,7 +123,10 @@ pub(super) fn put_in_order(archives: &mut [SearchedArchive], grouping: &Grouping
             let Some(SearchedArchive { path, found }) = by_path.get(next.archive) else { continue };
             let successor = Successor {
                 name: path.name(),
-                proves_absence: found.condition == ArchiveCondition::Intact && !found.may_have_others,
+                condition: found.condition,
+                may_have_others: found.may_have_others || found.is_too_large,
+                has_read_inner_archives: found.has_read_inner_archives,
+                is_increment: found.lists_unchanged,
                 unchanged: found.unchanged.clone(),
             };
             succession.successors.insert(member.archive.name(), successor);
@@ -119,7 +142,7 @@ pub(super) fn history(archives: Vec<SearchedArchive>, succession: &Succession) -
     let mut members = sorted_members(archives, succession);
     for versions in members.chunk_by_mut(|left, right| succession.identity(left) == succession.identity(right)) {
         versions[0].is_first = true;
-        mark_removals(versions, &succession.successors);
+        mark_removals(versions, succession);
     }
     members
 }
@@ -157,14 +180,15 @@ fn sorted_members(archives: Vec<SearchedArchive>, succession: &Succession) -> Ve
 }
 
 /// Marks each version of one path after which the path disappeared from its series.
-fn mark_removals(versions: &mut [FoundMember], successors: &BTreeMap<String, Successor>) {
+fn mark_removals(versions: &mut [FoundMember], succession: &Succession) {
+    let successors = &succession.successors;
     let containing: BTreeSet<String> = versions.iter().map(|version| version.archive.clone()).collect();
     for version in versions {
         let later = std::iter::successors(successors.get(&version.archive), |next| successors.get(&next.name));
         // Different paths can have the same printable name, so the chain is limited in case it forms a loop.
         let mut lacking = later.take(successors.len()).take_while(|next| !containing.contains(&next.name));
         version.removed_in = lacking
-            .find(|next| next.proves_absence && !next.unchanged.contains(&*version.member.path))
+            .find(|next| next.lacks(&version.member.path, succession.inner_paths.contains(&*version.member.path)))
             .map(|next| next.name.clone());
     }
 }

@@ -56,8 +56,12 @@ pub(super) struct ArchiveMembers {
     link_targets: HashMap<Vec<u8>, usize>,
     /// The matching files that an incremental archive only lists.
     pub(super) unchanged: BTreeSet<Vec<u8>>,
+    /// Whether an incremental archive only lists any file, matching or not.
+    pub(super) lists_unchanged: bool,
     /// Whether a path that was not found may still be in the backup.
     pub(super) may_have_others: bool,
+    /// Whether the members of all inner archives were seen.
+    pub(super) has_read_inner_archives: bool,
     /// The number of inner archives and compressed members that were not opened.
     pub(super) unopened: u64,
     /// The number of documents whose text could not be searched.
@@ -196,20 +200,23 @@ impl MemberSearch {
         charset: Option<Charset>,
         options: &ReadOptions,
     ) -> Result<(Unreported<()>, ArchiveMembers), CliError> {
-        let mut found = ArchiveMembers { charset, may_have_others: true, ..ArchiveMembers::default() };
+        let found = RefCell::new(self.no_members(charset));
+        let add_unchanged = |path: &[u8]| self.add_unchanged(path, &mut found.borrow_mut());
         let new_sink = |_: &_| {
             let secrets = match self.query.opens_inner_archives() {
                 true => inspect::inner_secrets(&mut &self.secrets),
                 false => KnownSecrets::default(),
             };
-            DeepSearch::new(Arc::clone(&self.query), charset, options, secrets)
+            WithUnchanged::new(DeepSearch::new(Arc::clone(&self.query), charset, options, secrets), &add_unchanged)
         };
-        let finish = |search: DeepSearch| {
-            let results = search.finish();
+        let finish = |search: WithUnchanged<'_, DeepSearch>| {
+            let (results, found) = (search.sink.finish(), &mut *found.borrow_mut());
             found.charge(results.bytes, options.limits.compared_bytes);
             (found.newest, found.unopened, found.shared) = (results.newest, results.unopened, results.shared);
             (found.unsearchable, found.replaced) = (results.unsearchable, results.replaced);
+            let has_doubt = results.gaps.has_doubt || results.has_inner_increment;
             found.gaps = results.gaps.into_messages();
+            found.has_read_inner_archives = self.query.opens_inner_archives() && found.gaps.is_empty() && !has_doubt;
             for hit in results.hits {
                 let decoded = charset
                     .and_then(|charset| DecodedNames::of(&Entry::new(&hit.member.path, hit.member.kind), charset));
@@ -219,7 +226,7 @@ impl MemberSearch {
         };
         let reading =
             inspect::read(archive, self.reliance(), &self.inside, options, &mut &self.secrets, new_sink, finish)?;
-        Ok((reading, found))
+        Ok((reading, found.into_inner()))
     }
 
     fn in_listing(
@@ -276,9 +283,8 @@ impl MemberSearch {
     }
 
     fn no_members(&self, charset: Option<Charset>) -> ArchiveMembers {
-        let Query { digest, bounds, .. } = &*self.query;
         // A path that is not found may only have other content, or another time.
-        let may_have_others = self.query.is_deep() || digest.is_some() || bounds.is_set();
+        let may_have_others = self.query.needs_content() || self.query.bounds.is_set();
         ArchiveMembers { charset, may_have_others, ..ArchiveMembers::default() }
     }
 
@@ -286,7 +292,9 @@ impl MemberSearch {
     fn completed(&self, found: ArchiveMembers, tally: MemberTally) -> ArchiveMembers {
         // A compressed member can hide a content, but no name.
         let wrapped = if self.query.digest.is_some() { tally.wrapped } else { 0 };
-        let unopened = tally.archives.saturating_add(wrapped);
+        // With --nested, a listing has a gap instead.
+        let unopened =
+            if found.is_listing && self.query.is_nested { 0 } else { tally.archives.saturating_add(wrapped) };
         ArchiveMembers { newest: tally.newest, shared: tally.shared, unopened, link_targets: HashMap::new(), ..found }
     }
 
@@ -362,6 +370,7 @@ impl MemberSearch {
         let matches =
             || self.query.name.matches(path) || decoded.is_some_and(|path| self.query.name.matches(path.as_bytes()));
         let max_bytes = self.options.limits.compared_bytes;
+        found.lists_unchanged = true;
         if !found.may_have_others && matches() && found.charge(MEMBER_BYTES + path.len() as u64, max_bytes) {
             found.unchanged.insert(path.to_vec());
         }

@@ -17,7 +17,7 @@ use clap::builder::TypedValueParser as _;
 use clap::{Args as ClapArgs, ValueEnum, ValueHint};
 use veritar_core::{ArchiveCondition, counted_as, escaped_message, escaped_short};
 use veritar_io::ArchivePath;
-use veritar_report::{FoundMember, TextWriter as _, write_found, write_found_document, write_found_lines};
+use veritar_report::{FoundMember, TextWriter as _, listed_name, write_found, write_found_document, write_found_lines};
 use veritar_verify::{FoundArchives, MemberBounds, NameFilter, NamePattern, Progress, Query, has_archive_suffix};
 
 use crate::cli::args::archive_path::path_parser;
@@ -25,7 +25,6 @@ use crate::cli::args::results::ResultsArgs;
 use crate::cli::args::secrets::{Secrets, SharedSecrets};
 use crate::cli::args::{CharsetArgs, ReadArgs, SearchArgs, options};
 use crate::cli::read::batch::for_each_archive;
-use crate::cli::read::cat_command::{cat_command, quoted_member};
 use crate::cli::read::inspect::ArchiveCount;
 use crate::cli::read::member_source::{MemberSource, SourceKind, warn_about_listed_archive};
 use crate::cli::read::stored::Stored;
@@ -90,8 +89,8 @@ pub(crate) struct FindArgs {
     content: Option<String>,
     /// Find files with this SHA-256, SHA-1 or MD5 (repeatable)
     ///
-    /// For SHA-256, the first eight digits are enough. You can also give a file with up to a million digests, one in
-    /// each line, such as the output of `sha256sum`.
+    /// For SHA-256, the first eight digits are enough. You can also give a file with up to a million digests,
+    /// such as the output of `sha256sum`.
     #[arg(long, value_name = "HEX|FILE")]
     digest: Vec<PathBuf>,
     /// Also search inner archives, compressed members and documents
@@ -397,11 +396,11 @@ fn command_for_newest(args: &FindArgs, searched: &[SearchedArchive]) -> Option<S
             .found
             .members
             .iter()
-            .filter(|(hit, _)| !hit.is_nested && hit.member.kind.is_file())
+            .filter(|(hit, _)| hit.member.kind.is_file())
             .filter(|(hit, _)| !archive.found.replaced.contains(&*hit.member.path))
             .map(|(hit, _)| &hit.member);
         let newest = files.max_by_key(|member| member.mtime.seconds)?;
-        Some(format!("{} {}", cat_command(&archive.path, &args.reading), quoted_member(&newest.path)))
+        Some(args.reading.command("cat", &archive.path).operand(listed_name(&newest.path)).to_string())
     })
 }
 

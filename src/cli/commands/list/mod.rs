@@ -17,7 +17,7 @@ use clap::{Args as ClapArgs, ValueEnum, ValueHint};
 use veritar_archive::WorkerPool;
 use veritar_audit::CatalogEntry;
 use veritar_core::code::{self, Severity};
-use veritar_core::{ArchiveCondition, Finding, Location, escaped, escaped_message};
+use veritar_core::{ArchiveCondition, Finding, Location, escaped, escaped_message, is_salvageable};
 use veritar_io::ArchivePath;
 use veritar_report::{FileLocator, Listed, Lister, ListingColumns, ListingError, ListingFormat, ListingSelection};
 use veritar_rule::ExtractionCheck;
@@ -78,7 +78,7 @@ pub(crate) struct List {
     /// Also list the members of inner archives
     ///
     /// Their paths have the form `inner.tar!file`. If an inner archive cannot be read, the exit code is 3.
-    #[arg(long, conflicts_with_all = ["anomalies", "layers", "frames", "file_offsets", "salvage"])]
+    #[arg(long, conflicts_with_all = ["anomalies", "layers", "frames", "file_offsets"])]
     nested: bool,
     #[command(flatten)]
     pub(crate) volumes: VolumeArgs,
@@ -145,7 +145,7 @@ pub(crate) struct List {
 
 impl List {
     fn opens_inner_archives(&self) -> Result<bool, CliError> {
-        Ok(self.nested || (self.selection()?.names_inner_archive() && !self.file_offsets && !self.salvage))
+        Ok(self.nested || (self.selection()?.names_inner_archive() && !self.file_offsets))
     }
 
     fn selection(&self) -> Result<ListingSelection, CliError> {
@@ -190,7 +190,7 @@ pub(crate) fn run(args: &List, given: &TypedOptions) -> Result<Exit, CliError> {
         Ok(files) => files,
         Err(error) => {
             error.print();
-            args.volumes.explain_positional(&args.archive);
+            args.volumes.explain_positional(&args.archive, &args.reading);
             return Ok(error.exit());
         }
     };
@@ -277,8 +277,9 @@ fn list_members(
     let name = escaped(archive.name().as_bytes()).to_string();
     let new_inner = || Box::new(InnerListing::new(&options, legacy, inspect::inner_secrets(secrets)));
     let inner = args.opens_inner_archives()?.then(new_inner);
-    let mut gaps = Vec::new();
-    let mut finish = |lister| finish(lister).inspect(|listed| gaps.clone_from(&listed.gaps));
+    let (mut gaps, mut has_doubt) = (Vec::new(), false);
+    let mut finish =
+        |lister| finish(lister).inspect(|listed| (gaps, has_doubt) = (listed.gaps.clone(), listed.has_doubt));
     // There is no reader if the members come from a stored list.
     let new_lister = |reader: Option<&ArchiveReader>| {
         let must_hash = reader.is_some() && hashes.any();
@@ -344,7 +345,16 @@ fn list_members(
         output::print_note(&format!("{name} does not look like a backup"));
         return Ok((Exit::Pass, ListingSelection::default()));
     }
-    let inner_condition = if gaps.is_empty() { ArchiveCondition::Intact } else { ArchiveCondition::Unchecked };
+    let inner_condition = if !gaps.is_empty() {
+        ArchiveCondition::Unchecked
+    } else if has_doubt {
+        output::print_warning(&format!(
+            "an inner archive of {name} may lack members; `veritar verify` has the details"
+        ));
+        ArchiveCondition::PossiblyDamaged
+    } else {
+        ArchiveCondition::Intact
+    };
     if let Some(last_line) = last_line {
         last_line.finish(inspected.condition().max(inner_condition)).map_err(|error| CliError::output(&error))?;
     }
@@ -363,8 +373,12 @@ fn list_members(
 
     // The digests of the archive files are listed even if no member could be read.
     write_end(&findings, file_digests, format, columns, is_header_written).map_err(|error| CliError::output(&error))?;
+    let is_damage = |finding: &Finding| finding.severity == Severity::Error && is_salvageable(finding.code);
+    if !args.salvage && !args.anomalies && condition == ArchiveCondition::Damaged && findings.iter().any(is_damage) {
+        output::print_note("--salvage also lists what can be recovered after damage");
+    }
     if has_problems && count == ArchiveCount::One {
-        args.volumes.explain_positional(&args.archive);
+        args.volumes.explain_positional(&args.archive, &args.reading);
     }
     Ok((condition.max(inner_condition).into(), selection))
 }

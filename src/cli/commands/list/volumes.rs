@@ -3,9 +3,9 @@
 use std::ops::Deref;
 
 use clap::{Args as ClapArgs, ValueHint};
-use veritar_core::{escaped_message, shell_quoted};
 use veritar_io::ArchivePath;
 
+use crate::cli::args::ReadArgs;
 use crate::cli::args::archive_path::{file_parser, path_parser};
 use crate::cli::terminal::exit::CliError;
 use crate::cli::terminal::output;
@@ -51,16 +51,12 @@ impl VolumeArgs {
     }
 
     /// Explains that the arguments after `archive` are not member names. Call this after a problem was reported.
-    pub(super) fn explain_positional(&self, archive: &ArchivePath) {
+    pub(super) fn explain_positional(&self, archive: &ArchivePath, reading: &ReadArgs) {
         let Some(volume) = self.positional_volumes.iter().find(|path| *path != archive) else { return };
-        let quoted = |path: &ArchivePath| {
-            if path.is_standard_input() { "-".to_owned() } else { escaped_message(&shell_quoted(&path.name())) }
-        };
+        let list = reading.command("list", archive).option("--only", volume.name());
         output::print_note(&format!(
             "{volume} was taken as the next volume of the archive, which may be the cause of the problem above; if \
-             you meant a member, run `veritar list {} --only {}`",
-            quoted(archive),
-            quoted(volume)
+             you meant a member, run `{list}`"
         ));
     }
 }

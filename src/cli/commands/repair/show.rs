@@ -1,15 +1,14 @@
 //! Writes the text report of `veritar repair`: one sentence about what was done, then the details and the next step.
 
 use std::io;
-use std::path::Path;
 
 use anstyle::AnsiColor;
 use veritar_core::{
-    Area, Condition, Container, Finding, LayerFormat, SuffixRole, code, counted, escaped_message, escaped_path,
-    last_suffix_role, shell_quoted,
+    Area, Condition, Container, Finding, LayerFormat, PrintedCommand, Rescue, SuffixRole, code, counted,
+    escaped_message, escaped_path, last_suffix_role, restored_directory,
 };
 use veritar_envelope::Undone;
-use veritar_report::TextWriter;
+use veritar_report::{TextWriter, rescue_command};
 use veritar_verify::document::RepairStatus;
 use veritar_verify::{Certainty, Recovered};
 
@@ -80,8 +79,8 @@ fn add_cannot_encrypt(text: &mut TextReport, finished: &Finished<'_>) {
     if finished.damage.iter().any(|finding| Area::of(finding.code) == Area::Age) {
         text.row("note", "veritar cannot decrypt the part of an age file that follows a damaged chunk");
     }
-    let next = "`veritar extract --salvage` with the same passphrase or key writes the readable files, unencrypted";
-    text.row("next", next);
+    let salvage = rescue_command(Rescue::Salvage, &finished.args.archive, &[], &finished.args.reading.opening());
+    text.row("next", format_args!("`{salvage}` writes the readable files, unencrypted"));
 }
 
 /// Adds the rows for a repair that could not read any member.
@@ -172,31 +171,25 @@ fn main_damage<'a>(damage: &'a [Finding], written: &WrittenFile) -> Option<&'a F
 /// Returns the command that restores from the new file. It depends on the format that the verification found inside the
 /// layers.
 fn next_step(args: &RepairArgs, written: &WrittenFile) -> RowContent {
-    let quoted = |path: &Path| escaped_message(&shell_quoted(&path.to_string_lossy()));
-    let (keys, packaging, errors) = (&args.reading.keys, written.outcome.packaging(), &written.outcome.findings);
-    let mut secrets = String::new();
-    if packaging.may_be_encrypted() {
-        for (option, paths) in [("--passphrase-file", &keys.passphrase_file), ("--secret-key", &keys.secret_key)] {
-            secrets.extend(paths.iter().map(|path| format!(" {option} {}", quoted(path))));
-        }
-    }
-
-    let file = format!("{}{secrets}", quoted(&args.to));
+    let (packaging, errors) = (written.outcome.packaging(), &written.outcome.findings);
+    let opening = args.reading.opening();
+    let opening = if packaging.may_be_encrypted() { opening } else { opening.without_secrets() };
+    let on_new_file = |subcommand| PrintedCommand::new(subcommand).path(&args.to).opening(&opening);
+    let target = restored_directory(&args.archive.name());
+    let extract = |command: PrintedCommand| command.option("--to", &target);
+    let row = |command: PrintedCommand| RowContent::Command(command.to_string());
 
     let advice = match packaging.container {
-        Some(Container::Tar) if written.is_marked => {
-            // The new archive does not say which members are damaged, so only the old one can keep them apart.
-            let command = match args.archive.can_be_read_again() && args.volumes.is_empty() {
-                true => format!("veritar extract {}{secrets}", quoted(Path::new(&args.archive.name()))),
-                false => format!("veritar extract {file}"),
-            };
-            return RowContent::Command(format!("{command} --to restored --salvage"));
+        // The new archive does not say which members are damaged, so only the old one can keep them apart.
+        Some(Container::Tar) if written.is_marked && args.archive.can_be_read_again() && args.volumes.is_empty() => {
+            return row(extract(args.reading.command("extract", &args.archive)).flag("--salvage"));
         }
+        Some(Container::Tar) if written.is_marked => return row(extract(on_new_file("extract")).flag("--salvage")),
         Some(Container::Tar | Container::Cpio | Container::Zip | Container::File) => {
-            return RowContent::Command(format!("veritar extract {file} --to restored"));
+            return row(extract(on_new_file("extract")));
         }
         _ if errors.iter().any(lacks_secret) => {
-            format!("`veritar verify {file}` with the passphrase or key shows what it contains")
+            format!("`{}` with the passphrase or key shows what it contains", on_new_file("verify"))
         }
         Some(Container::Directory | Container::Unknown) | None => {
             "open it with the programs for its compression and encryption".to_owned()

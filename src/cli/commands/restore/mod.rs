@@ -24,7 +24,7 @@ use veritar_audit::{
     Readiness, flaws, severity_options, write_audit_with, write_restore_losses, write_restore_step,
 };
 use veritar_core::code::{self, Severity};
-use veritar_core::{escaped, escaped_message, escaped_path, shell_quoted};
+use veritar_core::{PrintedCommand, escaped, escaped_message, escaped_path, shell_quoted};
 use veritar_history::document::ArchiveRecord;
 use veritar_history::{SeriesTable, SeriesTables};
 use veritar_io::{ArchivePath, is_in_cold_storage};
@@ -33,7 +33,7 @@ use veritar_verify::{FoundArchives, UnusedRuleFiles};
 
 use crate::cli::args::archive_path::path_parser;
 use crate::cli::args::audit::{PartName, repeated_options};
-use crate::cli::args::secrets::{restore_options, typed_secret_options};
+use crate::cli::args::secrets::restore_options;
 use crate::cli::args::{CheckArgs, FailOn, ReadArgs, options};
 use crate::cli::args::{TableArgs, time_range};
 use crate::cli::read::audit_run::{self, AuditAttempt, AuditRun};
@@ -201,7 +201,7 @@ fn new_plan(args: &RestoreArgs) -> Result<ControlFlow<Exit, Plan>, CliError> {
 
     let target = args.target.to_target();
     let mut restore = set.restore(&records, &target);
-    let handover = args.target.handover(restore, &target, &typed_secret_options(&args.reading.keys))?;
+    let handover = args.target.handover(restore, &target, &args.reading.opening())?;
     if let Some(handover) = &handover {
         (_, restore) = restore.split_off_registry();
         if restore.archives().next().is_none() {
@@ -434,28 +434,13 @@ fn perform(
 }
 
 /// Returns the command that audits the same archives.
-fn audit_command(args: &RestoreArgs) -> String {
-    let paths: Vec<String> = args.paths.iter().map(|path| shell_quoted(&path.name())).collect();
-    let command = format!("veritar audit {} {}", paths.join(" "), typed_secret_options(&args.reading.keys));
-    command.trim_end().to_owned()
+fn audit_command(args: &RestoreArgs) -> PrintedCommand {
+    let command = args.paths.iter().fold(PrintedCommand::new("audit"), |command, path| path.add_to(command));
+    command.opening(&args.reading.opening())
 }
 
 /// Returns the command that continues the restore.
-fn continue_command(args: &RestoreArgs) -> String {
-    let keys = &args.reading.keys;
-    let directory = [args.work_dir.clone()];
-    let options = [
-        ("--work-dir", &directory[..]),
-        ("--passphrase-file", &keys.passphrase_file),
-        ("--secret-key", &keys.secret_key),
-        ("--unlock-key-file", &keys.unlock_key_file),
-    ];
-
-    let mut command = "veritar restore".to_owned();
-    for (option, paths) in options {
-        for path in paths {
-            command.push_str(&format!(" {option} {}", shell_quoted(&path.to_string_lossy())));
-        }
-    }
-    command
+fn continue_command(args: &RestoreArgs) -> PrintedCommand {
+    let command = PrintedCommand::new("restore").option("--work-dir", &args.work_dir).opening(&args.reading.opening());
+    command.options("--unlock-key-file", &args.reading.keys.unlock_key_file)
 }

@@ -3,7 +3,7 @@
 use clap::Args as ClapArgs;
 use clap::builder::NonEmptyStringValueParser;
 use veritar_audit::{ClusterRestore, DtrPorts, PartKind, RestoreTarget};
-use veritar_core::{escaped_message, shell_quoted};
+use veritar_core::{Opening, PrintedCommand, escaped_message};
 
 use super::host;
 use super::plan::Handover;
@@ -79,7 +79,7 @@ impl TargetArgs {
         &self,
         restore: ClusterRestore<'_>,
         target: &RestoreTarget,
-        secret_options: &str,
+        opening: &Opening,
     ) -> Result<Option<Handover>, CliError> {
         if !restore.installs_dtr() {
             return Ok(None);
@@ -111,19 +111,21 @@ impl TargetArgs {
             ),
             _ => return Ok(None),
         };
-        Ok(Some(Handover { explanation, command: self.command_for_dtr(restore, secret_options) }))
+        Ok(Some(Handover { explanation, command: self.command_for_dtr(restore, opening) }))
     }
 
     /// Names the archives instead of their directory, so that the other node restores the same backup set.
-    fn command_for_dtr(&self, restore: ClusterRestore<'_>, secret_options: &str) -> String {
+    fn command_for_dtr(&self, restore: ClusterRestore<'_>, opening: &Opening) -> String {
         let (archives, _) = restore.split_off_registry();
-        let mut words = vec!["veritar restore".to_owned()];
-        words.extend(archives.iter().map(|archive| shell_quoted(&archive.source)));
-        words.push(format!("--parts {}", if restore.has(PartKind::Images) { "dtr,images" } else { "dtr" }));
-        words.extend(restore.ucp_url().map(|url| format!("--ucp-url {}", shell_quoted(&url))));
-        words.extend(self.dtr_http_port.map(|port| format!("--dtr-http-port {port}")));
-        words.extend(self.dtr_https_port.map(|port| format!("--dtr-https-port {port}")));
-        words.push(secret_options.to_owned());
-        words.join(" ").trim_end().to_owned() + &restore.verdict_options()
+        // The options for the verdict include the limits.
+        let opening = Opening { limits: Vec::new(), openssl: None, ..opening.clone() };
+        let command = PrintedCommand::new("restore")
+            .paths(archives.iter().map(|archive| &archive.source))
+            .option("--parts", if restore.has(PartKind::Images) { "dtr,images" } else { "dtr" })
+            .options("--ucp-url", restore.ucp_url())
+            .options("--dtr-http-port", self.dtr_http_port.map(|port| port.to_string()))
+            .options("--dtr-https-port", self.dtr_https_port.map(|port| port.to_string()))
+            .opening(&opening);
+        restore.add_verdict_options(command).to_string()
     }
 }

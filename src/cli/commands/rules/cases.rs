@@ -9,7 +9,7 @@ use std::sync::Arc;
 
 use clap::Args as ClapArgs;
 use veritar_core::code::{self, Severity};
-use veritar_core::{Finding, Limits, escaped, escaped_message, escaped_path};
+use veritar_core::{Finding, Limits, PrintedCommand, escaped, escaped_message, escaped_path};
 use veritar_rule::{
     Problems, RuleErrors, RuleSelection, RuleSet, Spanned, TableReader, built_in_rules, closest, parse_toml,
 };
@@ -161,7 +161,8 @@ fn read(path: &Path, limits: &Limits) -> Result<Vec<Case>, CliError> {
     if text.parse::<toml::Table>().is_ok_and(|keys| keys.contains_key("schema") && keys.contains_key("id")) {
         return Err(CliError::Usage(format!(
             "{shown} is a rule file, but this command takes a file of test cases, as `veritar rules test -h` shows; to \
-             try the rules on one archive, run `veritar verify --rules {shown} ARCHIVE`"
+             try the rules on one archive, name it after `{}`",
+            PrintedCommand::new("verify").option("--rules", path)
         )));
     }
     parse(&shown, path.parent().unwrap_or(Path::new("")), &text).map_err(CliError::Rules)

@@ -36,6 +36,7 @@ uncallable! { ObjectUrl,
     file_name() -> &str;
     is_folder() -> bool;
     is_web() -> bool;
+    has_secret() -> bool;
     folder() -> Self;
     with_file_name(&str) -> Option<Self>;
     below(&Self) -> Option<&str>;

@@ -56,6 +56,12 @@ pub struct ObjectUrl {
 }
 
 impl ObjectUrl {
+    /// Whether the URL has a user or a query, which are never printed.
+    #[must_use]
+    pub fn has_secret(&self) -> bool {
+        !self.user.is_empty() || !self.query.is_empty() || self.has_unescaped_password
+    }
+
     /// Parses a URL. Returns `None` if `text` is the path of a file.
     #[must_use]
     pub fn parse(text: &str) -> Option<Result<Self, String>> {

@@ -71,6 +71,8 @@ pub struct ClientOutline {
     pub replication: Vec<Range<u64>>,
     /// The table or view that the statements from each line on are about.
     pub subjects: BTreeMap<u64, Option<Vec<u8>>>,
+    /// Whether the statements from each line on insert rows.
+    pub inserts_rows: BTreeMap<u64, bool>,
     /// Whether the dump has more objects than an outline can hold, so that the outline is incomplete.
     pub is_too_large: bool,
 }

@@ -142,6 +142,10 @@ impl Builder {
             self.add_other(verb, rest, statement.rows);
         }
 
+        let inserts_rows = verb.is_any("insert replace");
+        if self.outline.inserts_rows.last_key_value().is_some_and(|(_, last)| *last) != inserts_rows {
+            self.outline.inserts_rows.insert(statement.line.unwrap_or_default(), inserts_rows);
+        }
         let subject = self.subject.take();
         if self.outline.subjects.last_key_value().is_none_or(|(_, last)| *last != subject) {
             self.outline.subjects.insert(statement.line.unwrap_or_default(), subject);
@@ -164,7 +168,8 @@ impl Builder {
             [&outline.databases, &outline.qualifiers, &outline.enum_columns, &self.program_targets].map(BTreeSet::len);
         let others = [
             outline.tables.len(),
-            outline.subjects.len(),
+            // Each table with rows adds two changes.
+            outline.subjects.len().max(outline.inserts_rows.len() / 2),
             outline.replication.len(),
             outline.events.len(),
             outline.external_changes.len(),

@@ -9,8 +9,9 @@ mod printed_name;
 mod table;
 
 use std::cmp::Ordering;
+use std::collections::HashSet;
 
-use veritar_core::{EntryKind, normalized};
+use veritar_core::{ArchiveCondition, EntryKind, Place, inner_archive_splits, normalized, to_u64};
 
 pub(crate) use table::MemberTable;
 
@@ -28,8 +29,19 @@ pub struct MemberComparison {
     new: MemberTable,
     /// The state of each old member, by its index in `old`. Members beyond the end of this list are `Different`.
     states: Vec<MatchState>,
+    /// The inner archives whose members the old side has. Only a nested listing has any.
+    opened_by_old: HashSet<Vec<u8>>,
+    opened_by_new: HashSet<Vec<u8>>,
     ignored: Vec<Property>,
     max_bytes: u64,
+}
+
+/// What the other side says about a member that it has not passed in.
+enum Unseen {
+    Absent,
+    /// The member is in an inner archive that is the same on both sides.
+    Same,
+    Unknown,
 }
 
 /// Says how an old member compares with the new member at the same path.
@@ -53,7 +65,7 @@ pub struct TooManyMembers;
 impl MemberComparison {
     /// Creates a comparison that ignores the given properties and uses at most `max_bytes` of memory.
     pub fn new(ignored: Vec<Property>, max_bytes: u64) -> Self {
-        Self { old: MemberTable::default(), new: MemberTable::default(), states: Vec::new(), ignored, max_bytes }
+        Self { ignored, max_bytes, ..Self::default() }
     }
 
     /// Takes the next member of the old side.
@@ -63,6 +75,8 @@ impl MemberComparison {
     pub fn add_old(&mut self, mut member: ComparedMember<'_>) -> Result<(), TooManyMembers> {
         let target = self.old.find(&normalized(&member.target)).and_then(|index| self.old.get(index));
         resolve_hard_link(&mut member, target);
+        let opened = inner_archives(&member.path).filter(|archive| self.old.find(archive).is_some());
+        self.opened_by_old.extend(opened.map(<[u8]>::to_vec));
         let is_stored = self.old.insert(&member);
         self.check_memory(is_stored)
     }
@@ -74,6 +88,9 @@ impl MemberComparison {
     pub fn add_new(&mut self, mut member: ComparedMember<'_>) -> Result<(), TooManyMembers> {
         let target = self.find_new(&normalized(&member.target));
         resolve_hard_link(&mut member, target);
+
+        let opened = Vec::from_iter(inner_archives(&member.path).filter(|archive| self.find_new(archive).is_some()));
+        self.opened_by_new.extend(opened.into_iter().map(<[u8]>::to_vec));
 
         let old = self.old.find(&member.path);
         let state = match old.and_then(|index| self.old.get(index)) {
@@ -146,8 +163,24 @@ impl MemberComparison {
         if is_stored && fits { Ok(()) } else { Err(TooManyMembers) }
     }
 
-    /// Returns the differences between the members whose paths match `filter`.
-    pub fn finish(self, filter: &PathFilter) -> Differences {
+    /// Decides about a `path` that only one side has. `own` and `other` are the inner archives that the sides have
+    /// opened, and `condition` is that of the other side.
+    fn unseen(&self, path: &[u8], [own, other]: [&HashSet<Vec<u8>>; 2], condition: ArchiveCondition) -> Unseen {
+        let unopened = inner_archives(path).find(|archive| own.contains(*archive) && !other.contains(*archive));
+        // If only one side has the inner archive, it takes its members with it.
+        let on_both_sides = unopened.filter(|archive| self.find_new(archive).is_some());
+        let place = match on_both_sides.and_then(|archive| self.old.find(archive)) {
+            Some(archive) if self.state(archive) == MatchState::Same => return Unseen::Same,
+            Some(_) => Place::Inner { is_read: false },
+            None => Place::Top,
+        };
+        if condition.proves_absence(place) { Unseen::Absent } else { Unseen::Unknown }
+    }
+
+    /// Returns the differences between the members whose paths match `filter`. The conditions are those of the old and
+    /// the new side.
+    pub fn finish(self, filter: &PathFilter, [old_condition, new_condition]: [ArchiveCondition; 2]) -> Differences {
+        let mut unknown = Vec::new();
         let mut counts = DifferenceCounts::default();
         let mut removed = Vec::new();
         let mut pairs = Vec::new();
@@ -155,7 +188,13 @@ impl MemberComparison {
             let path = self.old.path(old);
             match (self.new.find(path), self.state(old)) {
                 (Some(new), _) => pairs.push(Pair { old: Some(old), new: Some(new) }),
-                (None, MatchState::Different) => removed.push(old),
+                (None, MatchState::Different) => {
+                    match self.unseen(path, [&self.opened_by_old, &self.opened_by_new], new_condition) {
+                        Unseen::Absent => removed.push(old),
+                        Unseen::Unknown if filter.matches(path) => unknown.push(Pair { old: Some(old), new: None }),
+                        Unseen::Same | Unseen::Unknown => {}
+                    }
+                }
                 (None, _) if !filter.matches(path) => {}
                 (None, MatchState::Same) => counts.same = counts.same.saturating_add(1),
                 (None, state) => {
@@ -164,10 +203,20 @@ impl MemberComparison {
                 }
             }
         }
-        let added = self.new.indexes().filter(|new| self.old.find(self.new.path(*new)).is_none()).collect();
+        let mut added = Vec::new();
+        for new in self.new.indexes().filter(|new| self.old.find(self.new.path(*new)).is_none()) {
+            let path = self.new.path(new);
+            match self.unseen(path, [&self.opened_by_new, &self.opened_by_old], old_condition) {
+                Unseen::Absent => added.push(new),
+                Unseen::Unknown if filter.matches(path) => unknown.push(Pair { old: None, new: Some(new) }),
+                Unseen::Same | Unseen::Unknown => {}
+            }
+        }
+        counts.unknown = to_u64(unknown.len());
         self.pair_moved_files(removed, added, &mut pairs);
 
-        let mut differences = Differences { old: self.old, new: self.new, ignored: self.ignored, pairs, counts };
+        let mut differences =
+            Differences { old: self.old, new: self.new, ignored: self.ignored, pairs, unknown, counts };
         differences.retain_and_count(filter);
         differences
     }
@@ -199,6 +248,11 @@ impl MemberComparison {
             });
         }
     }
+}
+
+/// Returns the paths of the inner archives that may hold `path`, outermost first.
+fn inner_archives(path: &[u8]) -> impl Iterator<Item = &[u8]> {
+    inner_archive_splits(path).map(|(archive, _)| archive)
 }
 
 /// Returns the digest by which a file can be recognised under another path. Empty files have none, because they would
@@ -255,6 +309,8 @@ pub struct DifferenceCounts {
     pub undecided: u64,
     /// The number of undecided members that an incremental archive lists as unchanged.
     pub only_listed: u64,
+    /// Members that one side has, in a place that the other side has not read completely.
+    pub unknown: u64,
 }
 
 impl DifferenceCounts {
@@ -272,6 +328,8 @@ pub struct Differences {
     ignored: Vec<Property>,
     /// The members that differ, sorted by path.
     pairs: Vec<Pair>,
+    /// The members that may or may not be on the other side, sorted by path.
+    unknown: Vec<Pair>,
     counts: DifferenceCounts,
 }
 
@@ -299,6 +357,11 @@ impl Differences {
         self.pairs.iter().filter_map(|pair| self.difference(*pair))
     }
 
+    /// Returns the members that may or may not be on the other side, as the differences that they would be if not.
+    pub fn unknown(&self) -> impl Iterator<Item = Difference<'_>> {
+        self.unknown.iter().filter_map(|pair| self.difference(*pair))
+    }
+
     fn difference(&self, Pair { old, new }: Pair) -> Option<Difference<'_>> {
         let old = old.and_then(|index| self.old.get(index));
         let new = new.and_then(|index| self.new.get(index));
@@ -320,7 +383,7 @@ impl Differences {
 
     /// Sorts and counts the differences that match `filter`, and drops the others.
     fn retain_and_count(&mut self, filter: &PathFilter) {
-        let Self { old, new, pairs, counts, .. } = self;
+        let Self { old, new, pairs, unknown, counts, .. } = self;
         pairs.retain(|pair| {
             let paths = [pair.old.map(|index| old.path(index)), pair.new.map(|index| new.path(index))];
             let is_kept = paths.iter().flatten().any(|path| filter.matches(path));
@@ -338,6 +401,7 @@ impl Differences {
             (None, index) => index.map_or(&[][..], |index| new.path(index)),
         };
         pairs.sort_by(|left, right| path(left).cmp(path(right)));
+        unknown.sort_by(|left, right| path(left).cmp(path(right)));
     }
 }
 
@@ -356,7 +420,7 @@ mod tests {
         comparison.add_old(ComparedMember::of(&link, None)).unwrap();
         comparison.add_new(ComparedMember::of(&file, new_digest)).unwrap();
         comparison.add_new(ComparedMember::of(&link, None)).unwrap();
-        *comparison.finish(&PathFilter::default()).counts()
+        *comparison.finish(&PathFilter::default(), Default::default()).counts()
     }
 
     #[test]

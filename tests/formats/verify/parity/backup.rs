@@ -59,7 +59,7 @@ fn par2_repairs_with_the_files_of_a_backup_and_verify_says_so_before() {
         "{text}"
     );
     assert!(
-        text.contains(&format!("veritar repair {archive} --to FILE")) && !text.contains("source/not-repairable"),
+        text.contains(&format!("veritar repair {archive} --to repaired-")) && !text.contains("source/not-repairable"),
         "{text}"
     );
     let (code, text) = verify("backups");

@@ -4,7 +4,8 @@ const HIDDEN: &str = "***";
 
 /// Returns `message` with the password and the query of each URL hidden. The query of a presigned URL grants access
 /// just like a password.
-pub(crate) fn without_url_secrets(message: &str) -> String {
+#[must_use]
+pub fn without_url_secrets(message: &str) -> String {
     let mut safe = String::with_capacity(message.len());
     for word in message.split_inclusive(char::is_whitespace) {
         let Some((scheme, rest)) = word.split_once("://") else {
