@@ -6,7 +6,7 @@ verify-backups:
     - if: $CI_PIPELINE_SOURCE == "schedule"
   script:
     # This keeps the passphrase out of the log if the variable has the wrong type.
-    - veritar verify /backups --max-age 26h --passphrase-command 'cat "$BACKUP_PASSPHRASE" 2>/dev/null' --report junit=veritar.xml
+    - veritar verify /backups --max-age 26h --passphrase-command 'cat "$BACKUP_PASSPHRASE" 2>/dev/null' --format short --report junit=veritar.xml
   artifacts:
     when: always
     reports:

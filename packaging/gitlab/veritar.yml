@@ -25,7 +25,7 @@
     - set -f -- --max-age "${BACKUP_MAX_AGE:-26h}"
     - if [ "$2" = none ]; then set --; fi
     - >-
-      veritar verify "${BACKUP_PATH:?}" "$@" --report junit=veritar.xml
+      VERITAR_FORMAT=${VERITAR_FORMAT:-short} veritar verify "${BACKUP_PATH:?}" "$@" --report junit=veritar.xml
       ${BACKUP_PASSPHRASE:+--passphrase-file "$BACKUP_PASSPHRASE"} ${BACKUP_OPTIONS:-}
   artifacts:
     when: always

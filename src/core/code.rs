@@ -254,7 +254,7 @@ codes! {
     MANGLED_OPENSSL = "mangled/openssl-enc", Unchecked, Error, Inconclusive,
         "the output of `openssl enc` could not be decrypted",
         "Nothing inside the file was checked. The format names neither its cipher nor its key derivation, so a wrong passphrase looks like unusual options or a damaged start.",
-        "Give the passphrase with `--passphrase-file`. If it is right, state the options of your backup script, as in `--openssl-enc '-aes-256-ctr -md sha512 -iter 600000'`. A `NAME.encrypted` of MOSK needs `NAME.dek` next to it. For a cipher other than AES-CBC or AES-CTR, pipe `openssl enc -d` into `veritar verify -`.";
+        "Check the passphrase. If it is right, state the options of your backup script, as in `--openssl-enc '-aes-256-ctr -md sha512 -iter 600000'`. A `NAME.encrypted` of MOSK needs `NAME.dek` next to it. For a cipher other than AES-CBC or AES-CTR, pipe `openssl enc -d` into `veritar verify -`.";
     WRAPPER_UNSUPPORTED = "wrapper/unsupported", Unchecked, Error, Inconclusive,
         "compression or encryption format is not supported",
         "veritar recognises the format but cannot read it, so the content was not checked.",
@@ -557,7 +557,7 @@ codes! {
     TAR_SECOND_ARCHIVE = "tar/second-archive", Damaged, Error, Fail,
         "second archive after the end-of-archive marker",
         "A second backup was appended to the file, or damage has left zeros that look like an end-of-archive marker. tar programs stop at the first marker, so they restore only the members before it.",
-        "Keep the file, and look at `veritar list --salvage`. If the same paths occur again, split a copy at the reported offset; the last part is the newest backup. Otherwise, get the files with `veritar extract --salvage`.";
+        "Keep the file, and look at `veritar list --salvage`. If the same paths occur again, split a copy at the reported offset, because the last part is the newest backup.";
     TAR_LEFTOVERS = "tar/leftovers", Advice, Info, Fail,
         "the last record repeats earlier bytes",
         "Old tar programs did not clear their buffer, so a copy of earlier bytes follows the end-of-archive marker. No member is lost.",

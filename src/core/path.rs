@@ -24,6 +24,12 @@ pub fn base_name(path: &[u8]) -> &[u8] {
     split_path(path).1
 }
 
+/// Whether `path` is a file such as `._a.csv`, in which macOS stores the attributes of another file (AppleDouble).
+#[must_use]
+pub fn is_attribute_file(path: &[u8]) -> bool {
+    base_name(path).starts_with(b"._")
+}
+
 /// Returns each way to read a path or pattern as `ARCHIVE!MEMBER`. A name can also contain `!` itself.
 pub fn inner_archive_splits(path: &[u8]) -> impl Iterator<Item = (&[u8], &[u8])> {
     /// Callers split the second part again, so their work doubles with each mark.

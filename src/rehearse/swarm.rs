@@ -22,7 +22,7 @@ use veritar_probe::{Certificate, SwarmObject, SwarmObjectKind, SwarmObjects, Swa
 use zeroize::Zeroizing;
 
 use super::sandbox::{Sandbox, find_program, find_programs, missing_for_sandbox};
-use super::unix_http::Server;
+use super::unix_http::{EngineError, Server};
 use super::work_dir::WorkDir;
 use super::{Failure, Rehearsal, RehearsalContext, RehearsalOptions, VerifiedArchive, input_output, not_possible};
 
@@ -321,10 +321,11 @@ impl<'a> Engine<'a> {
             "ListenAddr": ADDRESS, "AdvertiseAddr": ADDRESS, "ForceNewCluster": true,
         });
         if let Err(reason) = self.api.request("POST /swarm/init", &request.to_string()) {
-            // An error without an HTTP status means that the engine crashed, and only its log says why.
-            let has_answered = reason.contains("(status ");
-            let message =
-                if has_answered { reason } else { format!("{reason}; its log ends with {}", self.sandbox.errors()) };
+            let message = match reason {
+                EngineError::Rejected { .. } => reason.to_string(),
+                // The engine has crashed, and only its log says why.
+                EngineError::NoAnswer(_) => format!("{reason}; its log ends with {}", self.sandbox.errors()),
+            };
             return Err(not_restored(message));
         }
 

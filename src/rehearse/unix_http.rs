@@ -16,6 +16,15 @@ const TIMEOUT: Duration = Duration::from_secs(60);
 /// An HTTP server, identified by the path of its socket.
 pub(super) struct Server(pub(super) PathBuf);
 
+/// The reason why a Docker engine has not carried out a request.
+#[derive(Debug, thiserror::Error)]
+pub(super) enum EngineError {
+    #[error("no answer from the engine: {0}")]
+    NoAnswer(io::Error),
+    #[error("{message} (status {status})")]
+    Rejected { message: String, status: u16 },
+}
+
 impl Server {
     /// Sends a request such as `GET /info`, and returns the status and a reader for the body.
     pub(super) fn send(
@@ -33,25 +42,24 @@ impl Server {
         response.map(|response| (response.status(), response)).map_err(|error| io::Error::other(error.cause))
     }
 
-    /// Sends a request to a Docker engine, and returns the JSON response. If the engine rejects the request, the error
-    /// is its message followed by `(status N)`.
-    pub(super) fn request(&self, request: &str, body: &str) -> Result<Value, String> {
-        let exchange = || {
+    /// Sends a request to a Docker engine, and returns the JSON response.
+    pub(super) fn request(&self, request: &str, body: &str) -> Result<Value, EngineError> {
+        let exchange = || -> io::Result<_> {
             let (status, answer) = self.send(request, &[("content-type", b"application/json")], body)?;
             let mut content = Vec::new();
             answer.take(MAX_BYTES).read_to_end(&mut content)?;
             Ok((status, content))
         };
-        let (status, answer) = exchange().map_err(|error: io::Error| format!("no answer from the engine: {error}"))?;
+        let (status, answer) = exchange().map_err(EngineError::NoAnswer)?;
         let answer: Value = serde_json::from_slice(&answer).unwrap_or_default();
         if (200..300).contains(&status) {
             return Ok(answer);
         }
         let message = answer.get("message").and_then(Value::as_str).unwrap_or("no reason given");
-        Err(format!("{message} (status {status})"))
+        Err(EngineError::Rejected { message: message.to_owned(), status })
     }
 
     pub(super) fn get(&self, path: &str) -> Result<Value, String> {
-        self.request(&format!("GET {path}"), "")
+        self.request(&format!("GET {path}"), "").map_err(|error| error.to_string())
     }
 }

@@ -56,6 +56,7 @@ pub fn empty_directory(name: &str) -> &'static str {
     if ObjectUrl::parse(name).is_some() {
         "no archive was found at this URL; check the bucket and the path"
     } else {
-        "no archive was found in this directory; check that the path is right and that the disk is mounted"
+        "no archive was found in this directory; its files may have unknown formats; if it is empty, check the path and \
+         that the disk is mounted"
     }
 }

@@ -10,6 +10,7 @@ type FormatDetector = fn(&mut dyn BufRead) -> io::Result<bool>;
 const DETECTORS: &[FormatDetector] = &[
     |input| text_detection::is_text(input),
     |input| lines::is_lines(input),
+    |input| text_detection::is_short_text(input),
     |input| html::is_html(input),
     |input| Ok(json::is_document(input)),
     |input| json::is_lines(input),

@@ -43,13 +43,21 @@ pub(crate) fn write_finding_at(out: &mut dyn TextWriter, finding: &Finding, loca
 
 /// Writes a finding without its explanation.
 pub fn write_message(out: &mut dyn TextWriter, finding: &Finding) -> io::Result<()> {
+    write_headline(out, finding, &finding.message)
+}
+
+/// Writes the severity and the code of a finding, followed by `text`.
+///
+/// # Errors
+/// The output could not be written.
+pub fn write_headline(out: &mut dyn TextWriter, finding: &Finding, text: &str) -> io::Result<()> {
     let style = match finding.severity {
         Severity::Error => RED,
         Severity::Warning => YELLOW,
         Severity::Info => CYAN,
     };
     let (severity, id) = (finding.severity.as_str(), finding.code.id);
-    out.headline(&format!("{style}{severity}[{id}]{style:#} "), &escaped_message(&finding.message))
+    out.headline(&format!("{style}{severity}[{id}]{style:#} "), &escaped_message(text))
 }
 
 /// Writes where a finding is, why it matters and what to do.

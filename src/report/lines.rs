@@ -103,8 +103,8 @@ fn write_repair_advice(out: &mut dyn TextWriter, outcome: &Verification, decidin
 /// The output could not be written.
 pub fn write_summary_line(out: &mut dyn TextWriter, summary: &Summary) -> io::Result<()> {
     if !summary.warnings.is_empty() {
-        let is_terminal = out.width().is_some();
-        let warnings = summary.warnings.iter().map(|((_, title, code), archives)| match is_terminal {
+        let is_short = out.is_short();
+        let warnings = summary.warnings.iter().map(|((_, title, code), archives)| match is_short {
             true => format!("{title} ({archives}) [{code}]"),
             false => format!("{title} ({archives})"),
         });
@@ -113,13 +113,13 @@ pub fn write_summary_line(out: &mut dyn TextWriter, summary: &Summary) -> io::Re
     out.headline(&format!("{} ", text::styled_verdict(summary.overall())), &text::count_archives(summary))
 }
 
-/// On a terminal, tells the user how to accept intact archives that no rules match, if there were any. `command` is the
-/// command line that does this.
+/// In a short report, tells the user how to accept intact archives that no rules match, if there were any. `command` is
+/// the command line that does this.
 ///
 /// # Errors
 /// The output could not be written.
 pub fn write_step_for_unknown(out: &mut dyn TextWriter, summary: &Summary, command: &str) -> io::Result<()> {
-    if summary.unknown == 0 || out.width().is_none() {
+    if summary.unknown == 0 || !out.is_short() {
         return Ok(());
     }
     out.prose("", "Name the files that it needs with `--require PATTERN`, or accept it as it is:")?;

@@ -19,13 +19,8 @@ pub(crate) fn write_missing_parts(
     findings: &mut Vec<&Finding>,
     outcome: &Verification,
 ) -> io::Result<()> {
-    let Some(first) = findings.first().copied().filter(|first| is_missing_part(first)) else { return Ok(()) };
-    let (missing, others): (Vec<&Finding>, Vec<&Finding>) =
-        findings.iter().partition(|finding| is_missing_part(finding) && finding.root == first.root);
-    if missing.len() < MIN_PARTS {
-        return Ok(());
-    }
-    *findings = others;
+    let missing = take_missing_parts(findings);
+    let Some(first) = missing.first().copied() else { return Ok(()) };
 
     for finding in missing {
         write_message(out, finding)?;
@@ -33,6 +28,18 @@ pub(crate) fn write_missing_parts(
     write_location(out, &location(first, outcome))?;
     out.prose(&label("why"), "A complete backup has these parts. `--verbose` says what each is for.")?;
     out.prose(&label("fix"), &escaped_message(first.fix()))
+}
+
+/// If the first of `findings` is one of many missing parts, removes and returns all of those.
+pub(crate) fn take_missing_parts<'a>(findings: &mut Vec<&'a Finding>) -> Vec<&'a Finding> {
+    let Some(first) = findings.first().copied().filter(|first| is_missing_part(first)) else { return Vec::new() };
+    let (missing, others): (Vec<&Finding>, Vec<&Finding>) =
+        findings.iter().partition(|finding| is_missing_part(finding) && finding.root == first.root);
+    if missing.len() < MIN_PARTS {
+        return Vec::new();
+    }
+    *findings = others;
+    missing
 }
 
 /// The user's own rules are left out, because their explanations were written for this moment.

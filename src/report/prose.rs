@@ -8,6 +8,9 @@ use std::io::{self, Write};
 /// On a terminal with fewer columns than this, nothing is wrapped, because there is no room for indented text.
 const MIN_WIDTH: usize = 40;
 
+/// The width of most terminals.
+pub(crate) const USUAL_WIDTH: usize = 80;
+
 /// The indentation of the continuation lines of a headline.
 const HEADLINE_INDENT: usize = 6;
 
@@ -15,6 +18,11 @@ const HEADLINE_INDENT: usize = 6;
 pub trait TextWriter: Write {
     /// The number of columns at which prose is wrapped, or `None` if the destination is not a terminal.
     fn width(&self) -> Option<usize>;
+
+    /// Whether the destination gets the short reports, as a terminal does.
+    fn is_short(&self) -> bool {
+        self.width().is_some()
+    }
 
     /// Writes `label` and `text` as one line. If the line is too long, `text` is wrapped and aligned after the label.
     ///
@@ -50,12 +58,18 @@ impl TextWriter for Vec<u8> {
 pub struct TextOutput<W> {
     inner: W,
     width: Option<usize>,
+    is_short: bool,
 }
 
 impl<W: Write> TextOutput<W> {
     /// Wraps prose at `width` columns, or not at all if `width` is `None`.
     pub fn new(inner: W, width: Option<usize>) -> Self {
-        Self { inner, width }
+        Self { inner, width, is_short: width.is_some() }
+    }
+
+    /// Asks for the short reports of a terminal, but wraps nothing.
+    pub fn short(inner: W) -> Self {
+        Self { inner, width: None, is_short: true }
     }
 }
 
@@ -73,6 +87,37 @@ impl<W: Write> TextWriter for TextOutput<W> {
     fn width(&self) -> Option<usize> {
         self.width
     }
+
+    fn is_short(&self) -> bool {
+        self.is_short
+    }
+}
+
+/// Returns the rows that the text of `write` takes on a terminal of the usual width. A short report chooses its details
+/// by this number, so that it has the same facts everywhere.
+///
+/// # Errors
+/// `write` has failed.
+pub fn usual_rows(write: impl FnOnce(&mut dyn TextWriter) -> io::Result<()>) -> io::Result<usize> {
+    let mut text = Vec::new();
+    write(&mut TextOutput::new(&mut text, Some(USUAL_WIDTH)))?;
+    Ok(String::from_utf8_lossy(&text).lines().map(|line| columns(line).div_ceil(USUAL_WIDTH).max(1)).sum())
+}
+
+/// Splits prose into its sentences.
+pub(crate) fn sentences(text: &str) -> Vec<String> {
+    let mut sentences = Vec::new();
+    let mut sentence = Vec::new();
+    for word in words(text) {
+        sentence.push(word);
+        if word.ends_with('.') {
+            sentences.push(std::mem::take(&mut sentence).join(" "));
+        }
+    }
+    if !sentence.is_empty() {
+        sentences.push(sentence.join(" "));
+    }
+    sentences
 }
 
 /// Returns the lines that [`TextWriter::prose`] writes on a terminal with `width` columns.
@@ -113,7 +158,7 @@ fn layout(prefix: &str, text: &str, indent: usize, width: Option<usize>) -> Stri
 }
 
 /// Splits `text` at the spaces that are outside of backticks.
-pub(crate) fn words(text: &str) -> impl Iterator<Item = &str> {
+fn words(text: &str) -> impl Iterator<Item = &str> {
     let mut is_quoted = false;
     text.split(move |character| {
         if character == '`' {

@@ -111,7 +111,7 @@ pub(crate) fn write_report(out: &mut dyn TextWriter, report: &ArchiveReport, ver
     }
     out.headline(&subject, &count_problems(outcome))?;
     write_findings_and_facts(out, outcome, verbose)?;
-    if out.width().is_some() && lacks_only_rules(outcome) {
+    if out.is_short() && lacks_only_rules(outcome) {
         return Ok(());
     }
     write_coverage(out, outcome, verbose)?;
@@ -132,7 +132,7 @@ pub fn write_text_without_verdict(out: &mut dyn TextWriter, outcome: &Verificati
 fn write_findings_and_facts(out: &mut dyn TextWriter, outcome: &Verification, verbose: bool) -> io::Result<()> {
     let mut findings: Vec<&Finding> = ranked(outcome).into_iter().map(|(finding, _)| finding).collect();
     // On a terminal, the first line and the advice at the end already say this.
-    if out.width().is_some() && lacks_only_rules(outcome) {
+    if out.is_short() && lacks_only_rules(outcome) {
         findings.retain(|finding| *finding.code != code::RULES_NONE);
     }
     let (problems, notes): (Vec<&Finding>, Vec<&Finding>) =

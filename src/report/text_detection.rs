@@ -43,6 +43,44 @@ fn is_single_report(mut lines: impl Iterator<Item = io::Result<String>>) -> io::
     Ok(is_second_line_valid && repeated_verdicts == 1 && last.starts_with(subject))
 }
 
+/// Whether `input` is exactly one report in the format `short`, on one archive or of an audit.
+pub(crate) fn is_short_text(input: impl BufRead) -> io::Result<bool> {
+    match is_single_short_report(input.lines()) {
+        Err(error) if error.kind() == io::ErrorKind::InvalidData => Ok(false),
+        result => result,
+    }
+}
+
+fn is_single_short_report(mut lines: impl Iterator<Item = io::Result<String>>) -> io::Result<bool> {
+    let Some(first) = lines.next().transpose()? else { return Ok(false) };
+    // The report on an intact archive begins with its verdict, and has only rows after that.
+    if is_final_verdict(&first) {
+        let Some(second) = lines.next().transpose()? else { return Ok(first.contains(" 0 clusters")) };
+        let has_only_rows = lines.try_fold(true, |all, line| line.map(|line| all && !is_final_verdict(&line)))?;
+        return Ok(second.starts_with("  checked ") && has_only_rows);
+    }
+
+    let first = first.trim_start_matches("NOT ").trim_start_matches("READY ").trim_start_matches("UNDECIDED ");
+    if !["error[", "warning[", "cluster ", "series ", "  "].iter().any(|start| first.starts_with(start)) {
+        return Ok(false);
+    }
+    let mut has_ended = false;
+    for line in lines {
+        let line = line?;
+        if has_ended {
+            return Ok(false);
+        }
+        has_ended = is_final_verdict(&line);
+    }
+    Ok(has_ended)
+}
+
+/// Whether `line` has the verdict of a whole report, and not that of one cluster or series in it.
+fn is_final_verdict(line: &str) -> bool {
+    let mut words = line.trim_start_matches("NOT ").split([' ', ':']);
+    words.next().is_some_and(is_verdict_word) && words.next().is_some_and(|word| !["cluster", "series"].contains(&word))
+}
+
 /// Whether `word` is the first word of the verdict of a verification or an audit.
 fn is_verdict_word(word: &str) -> bool {
     let verdicts = [Overall::Pass, Overall::Fail, Overall::Inconclusive, Overall::Error];

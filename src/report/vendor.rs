@@ -2,8 +2,8 @@
 
 use std::io;
 
-use veritar_core::code::Severity;
-use veritar_core::escaped_message;
+use veritar_core::code::{self, Severity};
+use veritar_core::{Area, Finding, escaped_message, is_salvageable};
 use veritar_rule::{RuleOrigin, VendorCheck, VendorResult};
 use veritar_verify::Verification;
 
@@ -28,7 +28,22 @@ pub(crate) fn write_vendor_check(out: &mut dyn TextWriter, outcome: &Verificatio
     write_vendor_command(out, outcome)
 }
 
-/// Writes how to apply only the vendor's check, if the archive meets it and has errors all the same.
+/// Whether this is an error that placeholders do not explain, so that a weaker check would only hide it.
+fn is_beyond_placeholders(finding: &Finding) -> bool {
+    let wrong_content = [
+        &code::CERTIFICATE_KEY_MISMATCH,
+        &code::CERTIFICATE_NOT_ISSUED,
+        &code::CERTIFICATE_EXPIRED,
+        &code::CERTIFICATE_NOT_YET_VALID,
+        &code::RULE_CAPTURE_CONFLICT,
+    ];
+    let is_about_container = is_salvageable(finding.code) || Area::of(finding.code) == Area::Entry;
+    let is_lost_image = Area::of(finding.code) == Area::Reference;
+    finding.severity == Severity::Error
+        && (is_lost_image || is_about_container || wrong_content.contains(&finding.code))
+}
+
+/// Writes how to apply only the vendor's check, if the archive meets it, but has missing or malformed members.
 pub(crate) fn write_vendor_command(out: &mut dyn TextWriter, outcome: &Verification) -> io::Result<()> {
     let Some(VendorCheck { rules, result: VendorResult::Met }) = &outcome.contents.vendor_check else { return Ok(()) };
     // The vendor's check is no way around the user's own conditions.
@@ -38,7 +53,7 @@ pub(crate) fn write_vendor_command(out: &mut dyn TextWriter, outcome: &Verificat
         RuleOrigin::None => outcome.rules.is_empty(),
         RuleOrigin::OtherBuiltIn | RuleOrigin::Own => false,
     });
-    if !fails_built_in_rules {
+    if !fails_built_in_rules || outcome.findings.iter().any(is_beyond_placeholders) {
         return Ok(());
     }
 

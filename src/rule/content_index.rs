@@ -5,7 +5,7 @@ use std::hash::BuildHasher as _;
 use std::sync::Arc;
 
 use veritar_core::code::Severity;
-use veritar_core::{Entry, EntryKind, base_name, normalized, parent_path};
+use veritar_core::{Entry, EntryKind, is_attribute_file, normalized, parent_path};
 use veritar_probe::{ProbeSettings, ProbeSpec};
 
 use crate::deeper_matches::DeeperMatches;
@@ -23,11 +23,6 @@ const LINK_OVERHEAD_BYTES: usize = 96;
 
 /// Linux follows this many links in one path.
 const MAX_LINKS_IN_PATH: usize = 40;
-
-/// Whether `path` is a file such as `._a.csv`, in which macOS stores the attributes of another file.
-pub(crate) fn is_attribute_file(path: &[u8]) -> bool {
-    base_name(path).starts_with(b"._")
-}
 
 /// Whether a member is a file with data.
 pub(crate) fn is_file_with_content(entry: &Entry<'_>) -> bool {

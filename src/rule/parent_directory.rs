@@ -4,9 +4,7 @@
 //! whole path, and by its path in that directory. The second view counts only if the archive turns out to hold nothing
 //! else. A copy of a host has other files, and one of Docker's `volumes` has a `_data` directory in each volume.
 
-use veritar_core::{Entry, EntryKind, base_name, clipped_path};
-
-use crate::content_index::is_attribute_file;
+use veritar_core::{Entry, EntryKind, base_name, clipped_path, is_attribute_file};
 
 /// At most this many directories wait for the first file. A whole backup has fewer.
 const MAX_WAITING: usize = 256;

@@ -2,9 +2,8 @@
 //!
 //! Unlike in a rule file, a name without a slash matches in any directory, and a directory includes its content.
 
-use veritar_core::{composed, inner_archive_splits, normalized, unescaped};
+use veritar_core::{composed, inner_archive_splits, is_attribute_file, normalized, unescaped};
 
-use crate::content_index::is_attribute_file;
 use crate::matcher::Matcher;
 use crate::pattern::{Component, Pattern, Target};
 

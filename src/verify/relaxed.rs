@@ -94,7 +94,11 @@ impl<'a> RelaxedChecks<'a> {
         if options.read.trust.allow_unauthenticated {
             relaxed.push("encrypted content without integrity protection accepted".to_owned());
         }
-        if let Some(time) = options.read.restore_time.and_then(|time| jiff::Timestamp::from_second(time).ok()) {
+        // A later date can only make certificates expire, and archives too old.
+        let is_earlier = |time: &i64| options.read.now.is_none_or(|now| *time < now);
+        if let Some(time) =
+            options.read.restore_time.filter(is_earlier).and_then(|time| jiff::Timestamp::from_second(time).ok())
+        {
             relaxed.push(format!("certificates and ages checked for a restore at {time} instead of now"));
         }
         relaxed

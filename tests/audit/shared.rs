@@ -191,11 +191,10 @@ fn results_that_another_user_may_have_put_there_are_refused() {
     fs::set_permissions(&open, fs::Permissions::from_mode(0o777)).unwrap();
     let audit = || run(&["audit", &at("kept/swarm-20.10.24.tgz"), "--results", results.to_str().unwrap()]);
     assert_eq!(audit().0, 0);
-    if std::os::unix::fs::chown(&results, Some(65_534), None).is_err() {
-        return println!(
-            "skipped the rest of results_that_another_user_may_have_put_there_are_refused: only root can test it"
-        );
+    if !support::has_root() {
+        return;
     }
+    std::os::unix::fs::chown(&results, Some(65_534), None).unwrap();
     let (code, _, error) = audit();
     assert!(code == 2 && error.contains("another user may have put"), "{code} {error}");
 }

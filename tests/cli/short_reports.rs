@@ -37,30 +37,33 @@ fn short_reports_agree_with_the_json_report() {
 
     for archive in archives.iter().step_by(by_tier(29, 1)) {
         let secrets = "--passphrase-file passphrase --unlock-key-file unlock-key";
-        let command = format!("veritar verify '{}' {secrets} --report json=report.json", archive.display());
+        shell.ok(&format!("cp {archive:?} ."));
+        let command = format!("veritar verify {:?} {secrets} --report json=report.json", archive.file_name().unwrap());
         let lines = screen(&shell, &command);
         let text = lines.join("\n");
         let report: Value = serde_json::from_str(&shell.run("cat report.json").1).unwrap();
         let verdict = report["verdict"].as_str().unwrap().to_uppercase();
-        assert!(text.starts_with(&verdict), "{text}");
 
         let findings = report["archives"][0]["findings"].as_array().unwrap();
         let with_severity =
             |severity: &'static str| findings.iter().filter(move |finding| finding["severity"] == severity);
         if verdict == "PASS" {
-            let vendor_lines = text.matches("\n  vendor ").count() + text.matches(" is not met").count();
-            assert!(lines.len() <= 6 + vendor_lines && lines.iter().all(|line| line.chars().count() <= 80), "{text}");
+            assert!(text.starts_with("PASS") && !text.contains('…'), "{text}");
             assert_eq!(text.contains("\n  warning "), with_severity("warning").count() > 0, "{text}");
         } else if verdict == "FAIL" {
             let codes: Vec<&str> = with_severity("error").map(|finding| finding["code"].as_str().unwrap()).collect();
             let shown: Vec<&str> =
                 text.lines().filter_map(|line| line.strip_prefix("error[")?.split(']').next()).collect();
             assert!(!shown.is_empty() && shown.iter().all(|code| codes.contains(code)), "{codes:?}\n{text}");
-            let last_screen = lines[lines.len().saturating_sub(23)..].join("\n");
-            assert!(last_screen.contains("     fix ") || last_screen.contains("next: "), "{text}");
-            let last_line = words(last_screen.rsplit_once("\nFAIL ").unwrap().1);
-            let cause = with_severity("error").find(|finding| finding["code"] == shown[0]).unwrap();
-            assert!(last_line.contains(&words(cause["message"].as_str().unwrap())), "{text}");
+            let rows: usize = lines.iter().map(|line| line.chars().count().div_ceil(80)).sum();
+            let max_rows = if codes.len() == 1 { 10 } else { 23 };
+            // One member has a path of 4,500 bytes.
+            assert!(rows <= max_rows || archive.ends_with("long-path.tar"), "{text}");
+            assert!(lines.iter().rfind(|line| !line.starts_with(' ')).unwrap().starts_with("FAIL "), "{text}");
+            assert!(text.contains("     fix "), "{text}");
+
+            let (_, log, _) = shell.run(&format!("{command} --format short"));
+            assert_eq!(words(&log), words(&text));
         }
     }
 }
@@ -73,7 +76,7 @@ fn truncation_is_explained_once() {
     let shell = shop();
     for command in ["veritar verify cut.tar.gz", "veritar verify cut.tar.gz shop.tar.gz"] {
         let text = screen(&shell, command).join("\n");
-        let counts = ["error[", "error[gzip/truncated]", " at byte 20000", "shop/orders", " fix "]
+        let counts = ["error[", "error[gzip/truncated]", "after 20000 bytes", "shop/orders", " fix "]
             .map(|part| text.matches(part).count());
         assert_eq!(counts, [1; 5], "{text}");
     }
@@ -121,7 +124,7 @@ fn a_space_after_the_passphrase_is_named_as_the_cause() {
 }
 
 #[test]
-fn a_long_path_leaves_room_for_its_warning() {
+fn a_warning_with_a_long_path_is_not_cut_off() {
     if !program("script") {
         return;
     }
@@ -130,7 +133,7 @@ fn a_long_path_leaves_room_for_its_warning() {
     let lines = screen(&shell, "veritar verify swarm-broken-snapshot.tgz --unlock-key-file unlock-key");
     let text = lines.join("\n");
     assert!(text.contains("8.snap.broken") && text.contains("is forbidden"), "{text}");
-    assert!(lines.iter().all(|line| line.chars().count() <= 80), "{text}");
+    assert!(!text.contains('…'), "{text}");
 }
 
 #[test]
@@ -142,7 +145,10 @@ fn missing_parts_have_names_and_one_explanation() {
     let command = "veritar verify dtr.tar --severity rule/not-encrypted=info";
     let piped = shell.fails(&format!("{command} --report text=report"), 1, &[]);
     for text in [&screen(&shell, command).join("\n"), &piped, &shell.fails(&format!("{command} -q"), 1, &[])] {
-        assert!(text.lines().nth(1).unwrap().starts_with("error[rule/missing]"), "{text}");
+        assert!(
+            text.lines().find(|line| !line.starts_with("FAIL")).unwrap().starts_with("error[rule/missing]"),
+            "{text}"
+        );
         assert!(text.matches("[rule/missing]").count() >= 3, "{text}");
         assert_eq!(text.matches(" why ").count(), 1, "{text}");
         assert!(!text.contains("[!p]"), "{text}");
@@ -252,4 +258,48 @@ fn the_rules_of_a_product_do_not_hide_that_a_plain_tar_can_change_unnoticed() {
     shell.ok("sha256sum dtr.tar > dtr.tar.sha256");
     let (full, short) = reports();
     assert!(!full.contains("could go unnoticed") && !short.contains("changed bytes"), "{full}{short}");
+}
+
+#[test]
+fn a_short_report_replaces_an_earlier_one_but_no_log() {
+    let shell = shop();
+    shell.ok(&format!("cp -r {:?} b; mkdir c; cp shop.tar.gz c", corpus().join("cluster")));
+    let commands = ["verify cut.tar.gz", "verify shop.tar.gz", "verify --allow-unknown shop.tar.gz", "verify *.gz"];
+    let audits =
+        ["audit b", "audit b --max-age 1s", "audit c", "audit cut.tar.gz", "audit b c cut.tar.gz --all-series"];
+    for command in commands.iter().chain(&audits) {
+        let command = format!("veritar {command} --report short=report");
+        let (first, _, _) = shell.run(&format!("rm -f report; {command}"));
+        let (second, _, error) = shell.run(&command);
+        assert_eq!(first, second, "{command}: {error}");
+        shell.fails(&format!("cat report report > log; mv log report; {command}"), 2, &["not a report"]);
+    }
+}
+
+#[test]
+fn the_configuration_can_ask_for_short_reports() {
+    let shell = shop();
+    shell.write("veritar.toml", b"format = 'short'\n");
+    let output = |command: &str| shell.run(&format!("veritar {command}")).1;
+    for command in ["verify cut.tar.gz", "audit cut.tar.gz"] {
+        let configured = output(&format!("--config veritar.toml {command}"));
+        assert_eq!(configured, output(&format!("{command} --format short")));
+        assert_ne!(configured, output(command));
+    }
+    shell.ok("veritar --config veritar.toml list shop.tar.gz; veritar --config veritar.toml audit shop.tar.gz --print-config");
+}
+
+#[test]
+fn a_failed_audit_of_a_cluster_fits_on_a_screen_and_names_the_archive_to_use() {
+    if !program("script") {
+        return;
+    }
+    let shell = Shell::new(&format!("cp -r {:?} b", corpus().join("cluster")));
+    shell.ok("head -c 3000 b/ucp-* > cut; mv cut b/ucp-2026-11-20T111200Z.tgz");
+    for age in ["", "--max-age 1s"] {
+        let lines = screen(&shell, &format!("veritar audit b {age}"));
+        let (rows, text) = (lines.iter().map(|line| line.len().div_ceil(80)).sum::<usize>(), lines.join("\n"));
+        assert!(rows <= 24 && text.contains("\nNOT READY: the newest UCP backup is damaged"), "{text}");
+        assert!(lines.iter().any(|line| line.contains(" use ") && line.contains("T111000Z")), "{text}");
+    }
 }

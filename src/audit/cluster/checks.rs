@@ -107,6 +107,7 @@ fn check_cluster(
         earlier,
         to_restore,
         avoided: checked.iter().flat_map(|part| &part.leading.doubtful).copied().collect(),
+        newest_failures: checked.iter().filter_map(CheckedPart::newest_failure).collect(),
         rehearsed,
         history,
         scheduled_parts: checked.iter().filter(|part| part.leading.age_limit.is_some()).count(),

@@ -17,7 +17,9 @@ use super::images;
 use super::succession::{self, Runs, SAME_RUN};
 use crate::details::Details;
 use crate::options::AuditOptions;
+use crate::ordinary::Condition;
 use crate::ordinary::{AllSeries, Job, PartContext, Series, report_incomplete};
+use crate::part::{Part, PartStatus};
 use crate::readiness::Readiness;
 
 /// A job that runs less often still has its turn on one day.
@@ -32,6 +34,14 @@ pub(super) struct CheckedPart {
     pub(super) is_awaited: bool,
     /// Whether the leading series is storage without a date, which is as recent as the metadata whose images it has.
     pub(super) is_timeless: bool,
+}
+
+impl CheckedPart {
+    /// Returns the newest backup of the leading series, if it has failed.
+    pub(super) fn newest_failure(&self) -> Option<Part> {
+        let newest = self.leading.newest().filter(|newest| matches!(newest.condition, Condition::Failed(_)))?;
+        Some(Part { kind: self.kind, status: PartStatus::Damaged, archive: Some(newest.record?) })
+    }
 }
 
 pub(super) struct Spare {

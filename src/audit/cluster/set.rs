@@ -37,6 +37,8 @@ pub struct BackupSet {
     pub to_restore: Vec<Part>,
     /// The record indexes of the intact archives that a restore avoids, such as those that have shrunk.
     pub(super) avoided: BTreeSet<usize>,
+    /// The newest backup of each part whose leading series ends with a failure. `parts` may have an earlier one.
+    pub(crate) newest_failures: Vec<Part>,
     /// The record index of the most recently rehearsed archive of each part that has been rehearsed.
     pub rehearsed: Vec<usize>,
     /// The record indexes of all archives of the cluster, including deleted ones, oldest first.

@@ -1,5 +1,6 @@
 //! Writes the result of an audit as text and as JSON.
 
+mod failed_cluster;
 mod json;
 mod parts;
 mod series_text;

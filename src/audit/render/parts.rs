@@ -43,39 +43,62 @@ impl ArchiveCells {
         let version = record.version().map(|version| format!(", version {}", escaped_message(version)));
         Self { time, path: escaped(path.as_bytes()).to_string(), version: version.unwrap_or_default() }
     }
-
-    fn on_one_line(&self) -> String {
-        format!("{}  {}{}", self.time, self.path, self.version)
-    }
 }
 
-/// Writes a row for each of `parts`, which are archives of the cluster of `set`.
+/// One row of the table.
+struct Row {
+    title: &'static str,
+    status: &'static str,
+    is_good: bool,
+    archive: Option<ArchiveCells>,
+}
+
+/// Writes a row for each of `parts`, which are archives of the cluster of `set`. With `names_fallbacks`, a further row
+/// names the archive that a restore would use, if that is another one.
 pub(super) fn write_parts(
     out: &mut dyn TextWriter,
     set: &BackupSet,
     parts: &[Part],
     records: &[ArchiveRecord],
+    names_fallbacks: bool,
 ) -> io::Result<()> {
     // The header above the table names the directory. Scripts still get the full path in each row.
-    let omits_directory = out.width().is_some() && is_in_one_directory(set, records);
+    let omits_directory = out.is_short() && is_in_one_directory(set, records);
     let cells_of = |part: &Part| {
         let record = records.get(part.archive?)?;
         Some(ArchiveCells::new(record, if omits_directory { record.file_name() } else { &record.source }))
     };
-    let archives: Vec<Option<ArchiveCells>> = parts.iter().map(cells_of).collect();
+    let mut rows = Vec::new();
+    for part in parts {
+        let is_good = part.status == PartStatus::Present;
+        rows.push(Row {
+            title: part.kind.title(),
+            status: status_word(part, records),
+            is_good,
+            archive: cells_of(part),
+        });
+        let fallback = set.to_restore.iter().find(|other| other.kind == part.kind && other.archive != part.archive);
+        if let Some(archive) = fallback.filter(|_| names_fallbacks).and_then(cells_of) {
+            rows.push(Row { title: "", status: "use", is_good: true, archive: Some(archive) });
+        }
+    }
 
-    let longest = archives.iter().flatten().map(|cells| cells.on_one_line().chars().count()).max().unwrap_or_default();
-    let fits = out.width().is_none_or(|width| TIME_COLUMN + longest <= width);
-
-    for (part, archive) in parts.iter().zip(archives) {
-        let style = if part.status == PartStatus::Present { GREEN } else { RED };
-        let (title, status) = (part.kind.title(), status_word(part, records));
+    for Row { title, status, is_good, archive } in rows {
+        let style = if is_good { GREEN } else { RED };
         let padded_to = if archive.is_some() { STATUS_COLUMNS } else { 0 };
         write!(out, "{:INDENT$}{title:<TITLE_COLUMNS$} {style}{status:<padded_to$}{style:#}", "")?;
-        match archive {
-            None => writeln!(out)?,
-            Some(cells) if fits => writeln!(out, " {}", cells.on_one_line())?,
-            Some(ArchiveCells { time, path, version }) => writeln!(out, " {time}{version}\n      {path}")?,
+        let Some(ArchiveCells { time, path, version }) = archive else {
+            writeln!(out)?;
+            continue;
+        };
+        let fits = |text: &str| out.width().is_none_or(|width| TIME_COLUMN + text.chars().count() <= width);
+        let (row, row_without_version) = (format!("{time}  {path}{version}"), format!("{time}  {path}"));
+        if fits(&row) {
+            writeln!(out, " {row}")?;
+        } else if fits(&row_without_version) {
+            writeln!(out, " {row_without_version}\n{:TIME_COLUMN$}{}", "", version.trim_start_matches(", "))?;
+        } else {
+            writeln!(out, " {time}{version}\n      {path}")?;
         }
     }
     Ok(())
@@ -125,7 +148,7 @@ fn is_in_one_directory(set: &BackupSet, records: &[ArchiveRecord]) -> bool {
 }
 
 /// Returns the status of a part. JSON calls every failed part damaged, but the text keeps that word for damage.
-fn status_word(part: &Part, records: &[ArchiveRecord]) -> &'static str {
+pub(super) fn status_word(part: &Part, records: &[ArchiveRecord]) -> &'static str {
     let problem = part.archive.and_then(|index| records.get(index)?.problems().next());
     let has_other_problem = problem.is_some_and(|problem| problem.kind() != FindingKind::Damaged);
     if part.status == PartStatus::Damaged && has_other_problem { "failed" } else { part.status.as_str() }

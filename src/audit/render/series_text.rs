@@ -80,7 +80,7 @@ pub(crate) fn write_series(
 /// Writes the name of a series, its newest backup and, if a restore needs another one, that backup.
 fn write_status(out: &mut dyn TextWriter, series: &Series, audit: &Audit, records: &[ArchiveRecord]) -> io::Result<()> {
     // On a terminal, the last line of the report gives the verdict on an only series.
-    let is_alone = audit.sets.is_empty() && audit.series.listed.len() == 1 && out.width().is_some();
+    let is_alone = audit.sets.is_empty() && audit.series.listed.len() == 1 && out.is_short();
     let verdict = if is_alone { String::new() } else { format!("{} ", styled(series.verdict)) };
     out.headline(&format!("{verdict}series {}: ", escaped(series.name.as_bytes())), &describe_history(series))?;
 

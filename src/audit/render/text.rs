@@ -18,6 +18,7 @@ use crate::cluster::BackupSet;
 use crate::older::is_about_older_backup;
 use crate::readiness::Readiness;
 use crate::render::RestoreStep;
+use crate::render::failed_cluster::{reason_of_failure, write_failed_cluster, write_warning_lines};
 use crate::render::parts::{TIME_FORMAT, write_parts, write_vendor_checks};
 
 /// The report names at most this many archives whose verification crashed, and as many that have no result yet.
@@ -48,7 +49,7 @@ impl AuditTextOptions {
     }
 
     pub(crate) fn is_brief(&self, out: &dyn TextWriter) -> bool {
-        !self.is_verbose && out.width().is_some()
+        !self.is_verbose && out.is_short()
     }
 }
 
@@ -73,14 +74,17 @@ pub fn write_audit_with(
 ) -> io::Result<()> {
     let total = total_line(audit, records);
     // Scripts may read either the first or the last line. On a terminal, only the last line is sure to stay visible.
-    let is_terminal = out.width().is_some();
-    if !is_terminal {
+    let is_short = out.is_short();
+    if !is_short {
         writeln!(out, "{total}\n")?;
     }
 
     match &audit.sets[..] {
         [] => {}
         sets if options.is_quiet && sets.iter().all(|set| set.verdict == Readiness::Ready && !set.has_alarm()) => {}
+        [set] if set.verdict != Readiness::Ready && options.is_brief(out) => {
+            write_failed_cluster(out, set, records, options)?;
+        }
         [set] => write_only_cluster(out, set, records, options)?,
         _ => write_clusters(out, audit, records, options)?,
     }
@@ -99,14 +103,25 @@ pub fn write_audit_with(
         audit.not_checked().iter().try_for_each(|sentence| out.prose("", sentence))?;
     }
     match &audit.sets[..] {
-        [set] if is_terminal && set.verdict == audit.verdict && audit.series.counted().is_empty() => {
-            // After any other verdict, the age would read like its reason.
-            let age = if audit.verdict == Readiness::Ready { describe_age(set, audit, records) } else { None };
-            let age = age.map(|age| format!(": {age}")).unwrap_or_default();
+        [set] if is_short && set.verdict == audit.verdict && audit.series.counted().is_empty() => {
+            if audit.verdict != Readiness::Ready {
+                return out.headline(&format!("{}: ", styled(audit.verdict)), &reason_of_failure(set, records));
+            }
+            let age = describe_age(set, audit, records).map(|age| format!(": {age}")).unwrap_or_default();
             out.headline("", &format!("{} 1 cluster{age}{}", styled(audit.verdict), problems(audit)))
+        }
+        [] if is_short && let Some((name, cause)) = only_failed_series(audit) => {
+            out.headline(&format!("{} {}: ", styled(audit.verdict), escaped(name.as_bytes())), &escaped_message(cause))
         }
         _ => out.headline("", &total),
     }
+}
+
+/// Returns the name and the main problem of the only series of an audit, if it is not ready.
+fn only_failed_series(audit: &Audit) -> Option<(&str, &str)> {
+    let [series] = audit.series.counted() else { return None };
+    let cause = series.findings.iter().min_by_key(|finding| finding.precedence())?;
+    (series.verdict == audit.verdict && series.verdict != Readiness::Ready).then_some((&series.name, &cause.message))
 }
 
 /// Says how old the oldest archive of a set is at the time of the restore.
@@ -126,7 +141,7 @@ fn write_only_cluster(
 ) -> io::Result<()> {
     let mut explained = Explained::new();
     // On a terminal, the last line of the report gives the verdict.
-    let verdict = if out.width().is_none() { Some(set.verdict) } else { None };
+    let verdict = if out.is_short() { None } else { Some(set.verdict) };
     write_header(out, verdict, set, records)?;
     write_set(out, set, records, &mut explained)?;
     writeln!(out)?;
@@ -135,8 +150,7 @@ fn write_only_cluster(
     let has_steps = can_restore && options.has_steps_for(set.verdict);
     let losses = if can_restore || set.verdict == Readiness::NotReady { set.losses(records) } else { Vec::new() };
     write_restore_losses(out, &losses)?;
-    let has_only_titles = has_steps && options.is_brief(out) && set.verdict == Readiness::Ready;
-    if has_only_titles {
+    if has_steps && options.is_brief(out) {
         write_step_titles(out, set, records)?;
     } else if has_steps {
         write_steps(out, set, records)?;
@@ -145,13 +159,10 @@ fn write_only_cluster(
         writeln!(out)?;
     }
 
-    // With `--fail-on warning`, the warnings can be the cause of the verdict, and must then be explained.
     let has_warnings = set.findings_of(Severity::Warning).next().is_some();
-    let fails_on_warnings = set.verdict != Readiness::Ready && set.findings_of(Severity::Error).next().is_none();
-    let is_brief = options.is_brief(out);
-    let omits_explanations = is_brief && has_warnings && !fails_on_warnings;
+    let omits_explanations = options.is_brief(out) && has_warnings;
     if omits_explanations {
-        set.findings_of(Severity::Warning).try_for_each(|warning| write_message(out, warning))?;
+        write_warning_lines(out, set)?;
     } else {
         write_findings(out, set, Severity::Warning, &mut explained)?;
     }
@@ -162,13 +173,7 @@ fn write_only_cluster(
         writeln!(out)?;
     }
 
-    let hint = match (is_brief && has_steps && !has_only_titles, omits_explanations) {
-        (true, true) => "Use --no-steps to omit the restore steps, or --verbose to explain the warnings.",
-        (true, false) => "Use --no-steps to omit the restore steps.",
-        (false, true) => "Use --verbose to explain the warnings.",
-        (false, false) => return Ok(()),
-    };
-    out.prose("", hint)
+    if omits_explanations { out.prose("", "Use --verbose to explain the warnings.") } else { Ok(()) }
 }
 
 /// Writes an overview of several clusters. There can be dozens, so those that are ready get only their alarms.
@@ -364,7 +369,7 @@ pub(crate) fn styled(verdict: Readiness) -> String {
 }
 
 /// Writes the `verdict`, if given, the cluster, its hosts and directories, and the time of its newest archive.
-fn write_header(
+pub(super) fn write_header(
     out: &mut dyn TextWriter,
     verdict: Option<Readiness>,
     set: &BackupSet,
@@ -382,7 +387,7 @@ fn write_header(
     let verdict = verdict.map(|verdict| format!("{} ", styled(verdict))).unwrap_or_default();
     if origin.is_empty() {
         writeln!(out, "{verdict}{cluster}{newest}")
-    } else if out.width().is_some() {
+    } else if out.is_short() {
         writeln!(out, "{verdict}{cluster}{newest}\n  archives {}", set.explicit_origin(records))
     } else {
         writeln!(out, "{verdict}{cluster} {origin}{newest}")
@@ -396,13 +401,13 @@ fn write_set<'a>(
     records: &[ArchiveRecord],
     explained: &mut Explained<'a>,
 ) -> io::Result<()> {
-    write_parts(out, set, &set.parts, records)?;
+    write_parts(out, set, &set.parts, records, set.earlier.is_none())?;
     write_rehearsals(out, set, records)?;
     write_findings(out, set, Severity::Error, explained)?;
     write_vendor_checks(out, set, records)?;
     if let Some(earlier) = &set.earlier {
         writeln!(out, "  an earlier set passed, and can be restored instead:")?;
-        write_parts(out, set, earlier, records)?;
+        write_parts(out, set, earlier, records, false)?;
     }
     Ok(())
 }

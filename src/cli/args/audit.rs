@@ -64,11 +64,11 @@ pub(crate) struct Audit {
     #[arg(long, value_name = "NAME")]
     pub(crate) series: Vec<String>,
 
-    /// Print a draft of the configuration for these series
+    /// Print a draft configuration for these series
     ///
     /// veritar prints a table `[series.NAME]` for each series, in place of the report. Each has the files and the
     /// schedule that veritar has inferred. Check the draft, and add it to `veritar.toml`.
-    #[arg(long, conflicts_with_all = ["partition", "report", "sign_key", "format"])]
+    #[arg(long, conflicts_with_all = ["partition", "report", "sign_key"])]
     pub(crate) print_config: bool,
 
     /// Leave out a series of backups
@@ -128,11 +128,11 @@ pub(crate) struct Audit {
         hide_short_help = true
     )]
     pub(crate) max_rehearsal_age: Option<Duration>,
-    /// Version to restore to, such as ucp=3.4.5
+    /// Version to restore to, as in ucp=3.4.5
     ///
     /// A product restores only backups of its own major and minor version. The audit therefore compares the version of
     /// the backup with this version. This option can be repeated.
-    #[arg(long, value_name = "PART=VERSION", help_heading = "Requirements", hide_short_help = true)]
+    #[arg(long, value_name = "PART=VERSION", help_heading = "Requirements")]
     pub(crate) target_version: Vec<String>,
     /// Store results here, and reuse them
     ///
@@ -199,7 +199,7 @@ pub(crate) struct Audit {
     pub(crate) no_steps: bool,
     /// Explain all warnings, and list all series
     ///
-    /// You need this option only on a terminal. A text report that goes to a pipe or a file always has these details.
+    /// You need this option only for the short report. The full report in a pipe or a file always has these details.
     #[arg(long, short)]
     pub(crate) verbose: bool,
     #[command(flatten)]

@@ -333,7 +333,10 @@ pub(crate) struct CheckArgs {
 #[derive(Debug, ClapArgs)]
 pub(crate) struct ReportArgs {
     /// Output format
+    ///
+    /// Use `short` for the log of a pipeline. The environment variable VERITAR_FORMAT can also choose the format.
     #[arg(long, value_name = "FORMAT", default_value = "text", help_heading = "Reports")]
+    #[arg(env = "VERITAR_FORMAT", hide_env = true)]
     pub(crate) format: VerdictFormat,
     /// Also write a report file, such as html=report.html
     ///
@@ -372,7 +375,10 @@ impl ReportFormat {
 /// Formats of verdicts on archives and clusters.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, ValueEnum)]
 pub(crate) enum VerdictFormat {
+    /// The short report on a terminal, and otherwise the full one
     Text,
+    /// The short report without wrapping, for logs
+    Short,
     /// One JSON document
     Json,
     /// One line of JSON for each archive, as soon as it is verified
@@ -392,4 +398,11 @@ pub(crate) enum VerdictFormat {
     GithubSummary,
     /// Metrics for the textfile collector of the Prometheus node exporter
     Prometheus,
+}
+
+impl VerdictFormat {
+    /// Whether the format is plain text for people.
+    pub(crate) fn is_text(self) -> bool {
+        matches!(self, Self::Text | Self::Short)
+    }
 }

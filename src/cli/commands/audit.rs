@@ -57,6 +57,10 @@ pub(crate) fn run(args: &AuditArgs, given: &TypedOptions) -> Result<Exit, CliErr
         return audit_run::run_partition(args, partition, verifying, results);
     }
 
+    // The parser cannot tell this option from the setting, which is harmless.
+    if args.print_config && given.has("format") {
+        return Err(CliError::Usage("--print-config cannot be used with --format".to_owned()));
+    }
     let rehearsals = Rehearsals::read(&args.rehearsals)?;
     let mut found = search::prepare(&args.search, &args.paths, &verifying.rules)?.checking_all_layers();
     // Only a run that verifies archives or waits for results takes long enough to need a clean stop on a signal.
@@ -144,7 +148,7 @@ fn report(
         }
     }
 
-    let is_quiet = args.reading.effort.quiet && reports.format == VerdictFormat::Text;
+    let is_quiet = args.reading.effort.quiet && reports.format.is_text();
     if is_quiet && let Some(results) = results {
         results.postpone_known_warnings(&mut audit, &args.paths);
     }
@@ -346,7 +350,7 @@ impl AuditReport<'_> {
             return format.write(out, &mut self.subjects().map(Ok).chain(archives), &run, self.overall, &reason);
         }
         match format {
-            VerdictFormat::Text => write_audit_with(out, self.audit, self.records, self.text),
+            VerdictFormat::Text | VerdictFormat::Short => write_audit_with(out, self.audit, self.records, self.text),
             VerdictFormat::Jsonl => self.archives().try_for_each(|(index, archive)| {
                 let run = Some(RunVerdict { verdict: verdict.as_str().to_owned() });
                 let whole = self.audit.series.as_reported(index, self.packed.whole_with_census(index, archive)?);

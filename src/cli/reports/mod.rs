@@ -70,6 +70,7 @@ impl<'a> Reports<'a> {
     pub(crate) fn show_digests(&self, is_single: bool, verbose: bool, quiet: bool) -> bool {
         let shows = |format, is_short: bool| match format {
             VerdictFormat::Text => verbose || (is_single && !is_short),
+            VerdictFormat::Short => verbose,
             VerdictFormat::Json | VerdictFormat::Jsonl | VerdictFormat::Html | VerdictFormat::Intoto => true,
             VerdictFormat::Junit
             | VerdictFormat::Sarif
@@ -98,6 +99,7 @@ impl<'a> Reports<'a> {
         }
         let written = without_bar(|| match self.format {
             VerdictFormat::Text => flushed(output::text(), write),
+            VerdictFormat::Short => flushed(output::short(), write),
             _ => flushed(TextOutput::new(output::buffered(), None), write),
         });
         self.errors.extend(written.err().map(|error| CliError::output(&error)));
@@ -126,6 +128,9 @@ impl<'a> Reports<'a> {
             let written = file.write(|out| match file.format {
                 VerdictFormat::Text => {
                     out.write_all(output::plain_text(|text| write(text, file.format, None))?.as_bytes())
+                }
+                VerdictFormat::Short => {
+                    out.write_all(output::plain_short_text(|text| write(text, file.format, None))?.as_bytes())
                 }
                 VerdictFormat::Prometheus => {
                     let mut metrics = Vec::new();

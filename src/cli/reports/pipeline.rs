@@ -34,6 +34,7 @@ impl PipelineFormat {
             VerdictFormat::GithubSummary => write_github_summary,
             VerdictFormat::Prometheus => write_prometheus,
             VerdictFormat::Text
+            | VerdictFormat::Short
             | VerdictFormat::Json
             | VerdictFormat::Jsonl
             | VerdictFormat::Html

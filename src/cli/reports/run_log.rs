@@ -55,6 +55,8 @@ struct SpooledResults {
     /// Whether any report is written at the end. If not, nothing is stored.
     is_needed: bool,
     text: Spool,
+    /// The text in the format `short`, if a report needs it.
+    short: Option<Spool>,
     archives: Spool,
     grouping: Grouping,
     /// The first error from storing a result, which is reported when the reports are written.
@@ -63,7 +65,8 @@ struct SpooledResults {
 
 impl<'a> RunLog<'a> {
     pub(crate) fn new(reports: Reports<'a>, typed: &RunArgs, verbose: bool, is_single: bool) -> Self {
-        let is_needed = reports.has_files() || !matches!(reports.format, VerdictFormat::Text | VerdictFormat::Jsonl);
+        let is_needed = reports.has_files() || !is_streamed(reports.format);
+        let short = reports.has(VerdictFormat::Short).then(Spool::default);
         Self {
             reports,
             verbose,
@@ -75,6 +78,7 @@ impl<'a> RunLog<'a> {
             spooled: SpooledResults {
                 is_needed,
                 text: Spool::default(),
+                short,
                 archives: Spool::default(),
                 grouping: Grouping::default(),
                 error: None,
@@ -112,7 +116,7 @@ impl<'a> RunLog<'a> {
         self.summary.add(report.source(), verdict);
         self.summary.add_findings(&report);
         if self.quiet
-            && self.reports.format == VerdictFormat::Text
+            && self.reports.format.is_text()
             && let ArchiveReport::Outcome(verified) = &report
         {
             self.quiet_warnings.add(verified);
@@ -137,23 +141,19 @@ impl<'a> RunLog<'a> {
         }
     }
 
-    /// Tells a user at a terminal that `--max-age` was met. `age` is in seconds.
+    /// Says in a short report that `--max-age` was met. `age` is in seconds.
     pub(crate) fn confirm_freshness(&mut self, age: i64) {
         if self.summary.overall() != Overall::Pass || !self.prints_text(Overall::Pass) {
             return;
         }
-        self.reports.print(|out| match out.width() {
-            Some(_) => {
-                out.prose("", &format!("Every series has a backup from the last {}.", human_duration(age.max(1))))
-            }
-            None => Ok(()),
-        });
+        let sentence = format!("Every series has a backup from the last {}.", human_duration(age.max(1)));
+        self.reports.print(|out| if out.is_short() { out.prose("", &sentence) } else { Ok(()) });
     }
 
     /// Whether a result with this verdict is printed as text on standard output.
     fn prints_text(&self, verdict: Overall) -> bool {
         let is_silenced = self.quiet && verdict == Overall::Pass;
-        self.reports.format == VerdictFormat::Text && !is_silenced
+        self.reports.format.is_text() && !is_silenced
     }
 
     /// Whether standard output was the only report and its reader has closed it.
@@ -178,18 +178,23 @@ impl<'a> RunLog<'a> {
             reports.print(write_ending);
         }
         if let Some(command) = accepting_command
-            && reports.format == VerdictFormat::Text
+            && reports.format.is_text()
         {
             reports.print(|out| write_step_for_unknown(out, &summary, &command.to_string()));
         }
         spooled.append_text(write_ending);
-        let is_printed = matches!(reports.format, VerdictFormat::Text | VerdictFormat::Jsonl);
+        let is_printed = is_streamed(reports.format);
         let directory = current_directory();
         let run = VerificationRun { summary: &summary, started, finished: Timestamp::now(), directory: &directory };
         reports.finish(exit(overall), is_printed, Vec::new(), |out, format, key| {
             spooled.write(out, format, key, &run, &unchecked)
         })
     }
+}
+
+/// Whether standard output gets each result in this format as soon as it is known.
+fn is_streamed(format: VerdictFormat) -> bool {
+    format.is_text() || format == VerdictFormat::Jsonl
 }
 
 impl SpooledResults {
@@ -200,9 +205,12 @@ impl SpooledResults {
         }
     }
 
-    fn append_text(&mut self, write: impl FnOnce(&mut dyn TextWriter) -> io::Result<()>) {
+    fn append_text(&mut self, write: impl Fn(&mut dyn TextWriter) -> io::Result<()>) {
         self.append(|spooled| {
-            let text = output::plain_text(write)?;
+            if let Some(short) = &mut spooled.short {
+                short.write_all(output::plain_short_text(&write)?.as_bytes())?;
+            }
+            let text = output::plain_text(&write)?;
             spooled.text.write_all(text.as_bytes())
         });
     }
@@ -230,6 +238,7 @@ impl SpooledResults {
         }
         match format {
             VerdictFormat::Text => self.text.copy_to(out),
+            VerdictFormat::Short => self.short.as_mut().map_or(Ok(()), |short| short.copy_to(out)),
             VerdictFormat::Jsonl => self.archives.copy_to(out),
             VerdictFormat::Intoto => {
                 let mut claim = Claim::default();

@@ -63,6 +63,11 @@ pub(crate) fn text() -> impl TextWriter {
     TextOutput::new(standard(), terminal_width(io::stdout()))
 }
 
+/// Like [`standard`], for the short reports without wrapping.
+pub(crate) fn short() -> impl TextWriter {
+    TextOutput::short(standard())
+}
+
 /// Returns buffered standard output for documents such as JSON, which are written unchanged.
 pub(crate) fn buffered() -> BufWriter<Stdout<io::StdoutLock<'static>>> {
     BufWriter::with_capacity(64 << 10, Stdout(io::stdout().lock()))
@@ -140,6 +145,13 @@ fn print_bytes(text: &[u8]) {
 /// Returns the number of columns of `stream`, or `None` if it is not a terminal.
 fn terminal_width(stream: impl AsFd) -> Option<usize> {
     terminal_size::terminal_size_of(stream).map(|(width, _)| usize::from(width.0))
+}
+
+/// Like [`plain_text`], for the short reports.
+pub(crate) fn plain_short_text(write: impl FnOnce(&mut dyn TextWriter) -> io::Result<()>) -> io::Result<String> {
+    let mut text = Vec::new();
+    write(&mut TextOutput::short(StripStream::new(&mut text)))?;
+    String::from_utf8(text).map_err(io::Error::other)
 }
 
 /// Returns the text that `write` writes, without styles and without wrapping.

@@ -77,6 +77,21 @@ pub fn composed(name: &[u8]) -> Cow<'_, [u8]> {
     Cow::Owned(bytes)
 }
 
+/// Quotes a string for TOML. Unlike the crate `toml`, it also escapes the characters that could mislead a terminal.
+pub fn toml_quoted(text: &str) -> String {
+    let mut quoted = String::from('"');
+    for character in text.chars() {
+        match character {
+            '"' | '\\' => quoted.extend(['\\', character]),
+            _ if is_plain(character) => quoted.push(character),
+            ..='\u{FFFF}' => quoted.push_str(&format!("\\u{:04X}", u32::from(character))),
+            _ => quoted.push_str(&format!("\\U{:08X}", u32::from(character))),
+        }
+    }
+    quoted.push('"');
+    quoted
+}
+
 /// Quotes a word for bash. The result has only characters that print as themselves, so it can be copied from any
 /// output.
 pub fn shell_quoted(word: &str) -> String {

@@ -97,7 +97,7 @@ impl<'a> KeySearch<'a> {
 
     pub(super) fn describe_failure(&self) -> &'static str {
         if !self.has_passphrase {
-            "the file was encrypted with `openssl enc`, and no passphrase was given"
+            "the file was encrypted with `openssl enc`, and no passphrase was given; add --passphrase-file"
         } else if self.is_shortened {
             "the slow key derivations of `openssl enc` were not tried, because many earlier members did not open; \
              leave those out with --skip-content"

@@ -4,8 +4,8 @@
 //! set recognises it. The first of these errors is the *cause*, and the other two are its *symptoms*.
 
 use serde::Serialize;
-use veritar_core::Area;
-use veritar_core::code::{self, OnError, Severity};
+use veritar_core::code::{self, Code, OnError, Severity};
+use veritar_core::{Area, PlainCause};
 
 use super::{Finding, Layer};
 
@@ -18,6 +18,9 @@ pub struct Rank {
     pub is_symptom: bool,
     /// Whether an audit has raised the finding, and not the verification of an archive.
     pub is_of_audit: bool,
+    /// What the finding means, if its message needs knowledge of the format.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub plain_cause: Option<&'static str>,
 }
 
 impl Rank {
@@ -25,13 +28,14 @@ impl Rank {
     #[must_use]
     pub fn of_all(findings: &[Finding], layers: &[Layer]) -> Vec<Self> {
         let cause = first_damage(findings);
+        let is_partial = findings.iter().any(|finding| finding.code == code::TAR_NEXT_VOLUME.id);
         let mut ranks = Vec::new();
         for finding in findings {
             let mut rank = Self::of(finding);
             match cause {
                 Some(cause) if std::ptr::eq(cause, finding) => rank.order = 0,
                 Some(cause) => rank.is_symptom = follows_from(finding, cause, layers),
-                None => {}
+                None => rank.is_symptom = is_partial && finding.code == code::RULES_NONE.id,
             }
             ranks.push(rank);
         }
@@ -42,7 +46,8 @@ impl Rank {
     #[must_use]
     pub fn of(finding: &Finding) -> Self {
         let is_of_audit = Area::of(finding.known_code()) == Area::Audit;
-        Self { order: order(finding), is_symptom: false, is_of_audit }
+        let plain_cause = PlainCause::of(finding.known_code()).map(|cause| cause.text);
+        Self { order: order(finding), is_symptom: false, is_of_audit, plain_cause }
     }
 }
 
@@ -77,7 +82,18 @@ fn follows_from(finding: &Finding, cause: &Finding, layers: &[Layer]) -> bool {
     is_mangled_archive(cause)
         || is_inside_damaged_layer(finding, cause, layers)
         || is_in_same_member
+        || is_same_damage(finding, cause)
         || finding.code == code::RULES_NONE.id
+}
+
+/// Whether `finding` describes the damage of `cause` once more.
+fn is_same_damage(finding: &Finding, cause: &Finding) -> bool {
+    let is_any = |finding: &Finding, codes: &[&Code]| codes.contains(&finding.known_code());
+    // Reading stops at a damaged header, and a second finding counts the unread bytes.
+    let is_unread_rest =
+        is_any(cause, &[&code::TAR_HEADER, &code::TAR_NUMBER]) && is_any(finding, &[&code::TAR_HEADER]);
+    let is_early_end = is_any(cause, &[&code::TAR_SECOND_ARCHIVE, &code::TAR_LONE_ZERO_BLOCK]);
+    is_unread_rest || (is_early_end && is_any(finding, &[&code::RULE_TAR_POLICY]))
 }
 
 fn is_inside_damaged_layer(finding: &Finding, cause: &Finding, layers: &[Layer]) -> bool {

@@ -4,6 +4,7 @@ use std::fmt;
 
 use jiff::SignedDuration;
 use veritar_core::code::{Code, Severity};
+use veritar_core::toml_quoted;
 
 use super::pattern::FilePattern;
 use super::rhythm::{DAY, HOUR, MINUTE};
@@ -67,13 +68,13 @@ impl SeriesTable {
         let severities: Vec<String> = self
             .severities
             .iter()
-            .map(|(code, severity)| format!("{} = {}", key(code.id), quoted(severity.as_str())))
+            .map(|(code, severity)| format!("{} = {}", key(code.id), toml_quoted(severity.as_str())))
             .collect();
         let values = [
-            ("directory", self.directory.as_deref().map(quoted)),
+            ("directory", self.directory.as_deref().map(toml_quoted)),
             ("files", one_or_list(self.files.iter().map(FilePattern::as_str))),
-            ("max-age", self.max_age.map(|max_age| quoted(&max_age.to_string()))),
-            ("days", self.days.map(|days| quoted(&days.to_string()))),
+            ("max-age", self.max_age.map(|max_age| toml_quoted(&max_age.to_string()))),
+            ("days", self.days.map(|days| toml_quoted(&days.to_string()))),
             ("require", one_or_list(self.required.iter().map(String::as_str))),
             ("full", one_or_list(self.full.iter().map(FilePattern::as_str))),
             ("severity", (!severities.is_empty()).then(|| format!("{{ {} }}", severities.join(", ")))),
@@ -100,25 +101,11 @@ impl fmt::Display for MaxAge {
 }
 
 fn one_or_list<'a>(texts: impl Iterator<Item = &'a str>) -> Option<String> {
-    let mut texts: Vec<String> = texts.map(quoted).collect();
+    let mut texts: Vec<String> = texts.map(toml_quoted).collect();
     if texts.len() > 1 { Some(format!("[{}]", texts.join(", "))) } else { texts.pop() }
 }
 
 fn key(name: &str) -> String {
     let is_bare = name.chars().all(|letter| letter.is_ascii_alphanumeric() || letter == '-' || letter == '_');
-    if is_bare { name.to_owned() } else { quoted(name) }
-}
-
-/// Quotes a string for TOML. File names are not trusted, so anything that could control a terminal is escaped.
-fn quoted(text: &str) -> String {
-    let mut quoted = String::from('"');
-    for letter in text.chars() {
-        match letter {
-            '"' | '\\' => quoted.extend(['\\', letter]),
-            ' '..='~' => quoted.push(letter),
-            _ if letter.is_alphanumeric() => quoted.push(letter),
-            _ => quoted += &format!("\\U{:08X}", u32::from(letter)),
-        }
-    }
-    quoted + "\""
+    if is_bare { name.to_owned() } else { toml_quoted(name) }
 }

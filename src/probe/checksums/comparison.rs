@@ -12,7 +12,8 @@ use std::sync::Arc;
 
 use veritar_core::code::{self, Code, Severity};
 use veritar_core::{
-    Limits, SkippedCheck, base_name, escaped_short, hex, normalized, parent_path, split_path, to_u64, to_usize,
+    Limits, SkippedCheck, base_name, escaped_short, hex, is_attribute_file, normalized, parent_path, split_path,
+    to_u64, to_usize,
 };
 
 use super::disk::{Disk, RestoredFile};
@@ -453,7 +454,7 @@ impl<'a> ListComparison<'a, '_> {
         };
         let is_exempt = self.list.unlisted.iter().any(is_at_or_below);
         // macOS adds `._` files while it packs an archive.
-        let is_added_by_macos = base_name(path).starts_with(b"._");
+        let is_added_by_macos = is_attribute_file(path);
         // A list names neither itself nor its signature.
         is_exempt || is_added_by_macos || self.disk.is_source(path)
     }

@@ -291,7 +291,7 @@ function partTable(caption, parts, subject = "Part") {
   const row = (part) => element("tr", { role: "row" },
     element("th", { role: "rowheader", scope: "row" }, part.part),
     cell(state(part.status)),
-    cell(part.name ? [minute(part.time), " ", age(part.time)] : "–"),
+    cell(part.name ? [minute(part.time), age(part.time)] : "–"),
     extraCell(part.name ? size(part.archive.bytes) : "–"),
     extraCell(part.version ?? "–"),
     cell(archiveLink(part)));
@@ -303,7 +303,7 @@ function partTable(caption, parts, subject = "Part") {
 
 function age(time) {
   const written = Date.parse(document.querySelector("time").dateTime);
-  return time < written && element("span", { class: "quiet small" }, `${duration(written - time)} old`);
+  return time < written && element("span", { class: "quiet small age" }, ` ${duration(written - time)} old`);
 }
 
 /** Names of the backups that rule files refer to. */
@@ -414,6 +414,11 @@ function lastCopies(group) {
   return ["The missing data was last in ", element("span", { class: "name" }, [...new Set(archives)].join(", ")), ". "];
 }
 
+/** The words with which the short report also begins. The message of an audit names the archive, so it stays. */
+function leadOf(finding) {
+  return (finding.archive && finding.rank.plain_cause) || finding.message;
+}
+
 /** What to do first: follow the advice of the worst findings, or restore what is left. */
 function advice(allGroups) {
   // Series that do not count come last, so the other groups keep their positions.
@@ -423,7 +428,8 @@ function advice(allGroups) {
   const restoredTime = (group) => (group.isSeries ? Math.max : Math.min)(...timesOf(group.toRestore));
   const spare = groups.filter((group) => group.losses.length > 0 && timesOf(group.toRestore).length > 0).map((group) => element("li", {},
     element("strong", {}, `${group.title}: use `, element("span", { class: "name" }, group.toRestore.map((each) => each.name).filter(Boolean).join(", "))),
-    prose(`The backups are from ${minute(restoredTime(group))}. This loses ${group.losses.join("; ")}. `),
+    prose(`The backups are from ${minute(restoredTime(group))}. This loses:`),
+    element("ul", {}, group.losses.map((loss) => element("li", {}, prose(loss)))),
     ...lastCopies(group),
     element("a", { href: `#steps-${groups.indexOf(group)}` }, "How to restore it")));
   const findings = groupFindings(groups.flatMap((group) => group.findings));
@@ -431,7 +437,7 @@ function advice(allGroups) {
   const isGood = STATES[report.verdict] === "good";
   const step = (group) => element("li", {},
     // The message about a series begins with a file name, which must keep its spelling.
-    element("strong", {}, (group.series === undefined ? sentence : prose)(group.findings[0].message)), archiveOf(group.findings[0]),
+    element("strong", {}, (group.series === undefined ? sentence : prose)(leadOf(group.findings[0]))), archiveOf(group.findings[0]),
     group.findings.length > 1 && ` (and ${group.findings.length - 1 + countUnlisted(group)} more)`, element("div", {}, sentence(group.help)));
   // One step is enough for an archive, because another copy of it will not have the same findings.
   const started = new Set();

@@ -15,7 +15,7 @@ use veritar_core::{Container, Finding, LayerFormat, counted, escaped, escaped_me
 use veritar_rule::{ARCHIVE_ONLY, CoverageStatus};
 use veritar_verify::{Integrity, Verification};
 
-use crate::prose::{TextWriter, columns, words, wrapped_lines};
+use crate::prose::{TextWriter, usual_rows};
 use crate::row::wide_row_label;
 use crate::text::{
     DIMMED, RESTORE_ADVICE, YELLOW, describe_parts, doubt, doubting_warning, has_no_checksums, has_product_rules,
@@ -23,14 +23,8 @@ use crate::text::{
 };
 use crate::vendor::{vendor_result, write_vendor_check};
 
-/// The line counts below apply to a terminal of this width. A narrower one gets more lines for the same text.
-const USUAL_WIDTH: usize = 80;
-
-/// The most lines that follow the verdict on an archive that passes, apart from the rows `skipped` and `vendor`.
-const PASS_LINES: usize = 5;
-
-/// The name of the archive is never shortened to fewer characters than this.
-const MIN_NAME_COLUMNS: usize = 20;
+/// The most warnings and notes that are shown for an archive that passes.
+const MAX_FINDINGS: usize = 2;
 
 pub(super) fn write_pass(out: &mut dyn TextWriter, outcome: &Verification) -> io::Result<()> {
     let mut warnings = warnings(outcome);
@@ -56,14 +50,11 @@ pub(super) fn write_pass(out: &mut dyn TextWriter, outcome: &Verification) -> io
     not_checked.push("whether a restore succeeds".to_owned());
     rows.push(Row::new("not checked", &not_checked));
 
-    // One complete warning is more useful than the beginnings of several, so each gets two lines before the next one.
-    let mut free_lines = PASS_LINES.saturating_sub(rows.len());
-    // These rows must not displace a warning.
     if !outcome.contents.unapplied_rules.is_empty() {
         let rules: Vec<String> = outcome.contents.unapplied_rules.iter().map(|rules| escaped_message(rules)).collect();
-        rows.push(Row { max_lines: rules.len() + 1, ..Row::new("skipped", &rules) });
+        rows.push(Row::new("skipped", &rules));
     }
-    rows.extend(vendor_result(outcome).map(|result| Row { max_lines: 2, ..Row::new("vendor", &[result]) }));
+    rows.extend(vendor_result(outcome).map(|result| Row::new("vendor", &[result])));
     let advice = outcome
         .findings
         .iter()
@@ -71,17 +62,12 @@ pub(super) fn write_pass(out: &mut dyn TextWriter, outcome: &Verification) -> io
     // A repeated warning must not hide another.
     warnings.sort_by_key(|warning| warning.precedence());
     warnings.dedup_by_key(|warning| (warning.code.id, warning.message.clone()));
-    let mut extra_rows: Vec<Row> = warnings.into_iter().chain(advice).take(PASS_LINES).map(Row::of_finding).collect();
-    extra_rows.extend(not_included(outcome));
-    for mut row in extra_rows {
-        if free_lines == 0 {
-            break;
-        }
-        row.max_lines = row.lines(USUAL_WIDTH).len().min(2).min(free_lines);
-        free_lines -= row.max_lines;
-        rows.push(row);
+    let findings: Vec<&Finding> = warnings.into_iter().chain(advice).take(MAX_FINDINGS).collect();
+    if findings.len() < MAX_FINDINGS {
+        rows.extend(not_included(outcome)?);
     }
-    write_rows(out, rows, free_lines)
+    rows.extend(findings.into_iter().map(Row::of_finding));
+    rows.iter().try_for_each(|row| row.write(out))
 }
 
 /// Writes the single line for an archive that passes as one of many.
@@ -122,9 +108,11 @@ pub(crate) fn unknown_result(outcome: &Verification) -> String {
 pub(super) fn write_unknown(out: &mut dyn TextWriter, outcome: &Verification) -> io::Result<()> {
     write_verdict(out, outcome, &unknown_result(outcome))?;
 
-    let rows = vec![Row::new("checked", &checks_made(outcome)), Row::new("not checked", &not_checked(outcome))];
-    // The rows get no further lines, because the caller adds two with the next step.
-    write_rows(out, rows, 0)?;
+    Row::new("checked", &checks_made(outcome)).write(out)?;
+    Row::new("not checked", &not_checked(outcome)).write(out)?;
+    if let Some(warning) = doubting_warning(outcome) {
+        Row::of_finding(warning).write(out)?;
+    }
     write_vendor_check(out, outcome)
 }
 
@@ -132,23 +120,11 @@ fn warnings(outcome: &Verification) -> Vec<&Finding> {
     outcome.findings.iter().filter(|finding| finding.severity == Severity::Warning).collect()
 }
 
-/// Writes the first line. If it is too long, the beginning of the archive's path is left out.
 fn write_verdict(out: &mut dyn TextWriter, outcome: &Verification, result: &str) -> io::Result<()> {
-    let verdict = styled_verdict(outcome.verdict.into());
-    let other_columns = columns(&format!("{verdict} : {result}"));
-    let room = out.width().unwrap_or(USUAL_WIDTH).saturating_sub(other_columns).max(MIN_NAME_COLUMNS);
-
-    let name = end_of(&escaped(outcome.source.as_bytes()).to_string(), room);
-    out.headline(&format!("{verdict} {name}: "), result)
-}
-
-/// Leaves out the beginning of `text` if it has more than `room` characters.
-fn end_of(text: &str, room: usize) -> String {
-    let length = text.chars().count();
-    if length <= room {
-        return text.to_owned();
-    }
-    std::iter::once('…').chain(text.chars().skip(length - room + 1)).collect()
+    out.headline(
+        &format!("{} {}: ", styled_verdict(outcome.verdict.into()), escaped(outcome.source.as_bytes())),
+        result,
+    )
 }
 
 /// Lists the checks that were made, the strongest evidence first. The parts of a split archive precede them.
@@ -268,7 +244,7 @@ pub fn missing_checksums(outcome: &Verification) -> Option<&'static str> {
 }
 
 /// Describes the data that this kind of backup never contains.
-fn not_included(outcome: &Verification) -> Option<Row> {
+fn not_included(outcome: &Verification) -> io::Result<Option<Row>> {
     let absent = outcome.coverage.iter().filter(|line| line.status == CoverageStatus::AbsentByDesign);
     let names: Vec<String> = absent.map(|line| escaped(line.data.as_bytes()).to_string()).collect();
     // The names can contain commas.
@@ -277,11 +253,12 @@ fn not_included(outcome: &Verification) -> Option<Row> {
         let more = (shown < names.len()).then(|| format!("{} more (see --verbose)", names.len() - shown));
         Row::new("not included", &[names.iter().take(shown).cloned().chain(more).collect::<Vec<_>>().join("; ")])
     };
-    (1..=names.len())
-        .rev()
-        .map(row)
-        .find(|row| row.lines(USUAL_WIDTH).len() <= 2)
-        .or_else(|| (!names.is_empty()).then(|| row(1)))
+    for shown in (1..=names.len()).rev() {
+        if shown == 1 || usual_rows(|out| row(shown).write(out))? <= 2 {
+            return Ok(Some(row(shown)));
+        }
+    }
+    Ok(None)
 }
 
 /// A label and its text.
@@ -289,59 +266,23 @@ struct Row {
     label: &'static str,
     style: Style,
     text: String,
-    /// A longer text is truncated.
-    max_lines: usize,
 }
 
 impl Row {
     fn new(label: &'static str, items: &[String]) -> Self {
-        Self { label, style: DIMMED, text: items.join(", "), max_lines: 1 }
+        Self { label, style: DIMMED, text: items.join(", ") }
     }
 
     fn of_finding(finding: &Finding) -> Self {
-        let mut text = escaped_message(&finding.summary());
+        let text = escaped_message(&finding.summary());
         if finding.severity == Severity::Warning {
-            text = format!("[{}] {text}", finding.code.id);
+            Self { label: "warning", style: YELLOW, text: format!("[{}] {text}", finding.code.id) }
+        } else {
+            Self { label: "note", style: DIMMED, text }
         }
-        let (label, style) = if finding.severity == Severity::Warning { ("warning", YELLOW) } else { ("note", DIMMED) };
-        Self { label, style, text, max_lines: 1 }
     }
 
-    fn lines(&self, width: usize) -> Vec<String> {
-        let label = wide_row_label(self.label, self.style);
-        let room = width.max(USUAL_WIDTH).saturating_sub(columns(&label));
-        // A path that is longer than a line would displace the words that say what is wrong with it.
-        let shortened = |word: &str| {
-            let is_command = word.contains('`');
-            if columns(word) > room && !is_command { end_of(word, room / 2) } else { word.to_owned() }
-        };
-        let words: Vec<String> = words(&self.text).map(shortened).collect();
-        wrapped_lines(&label, &words.join(" "), width)
+    fn write(&self, out: &mut dyn TextWriter) -> io::Result<()> {
+        out.prose(&wide_row_label(self.label, self.style), &self.text)
     }
-}
-
-/// Writes the rows, and gives `free_lines` more lines to those that need them, beginning with the last row.
-fn write_rows(out: &mut dyn TextWriter, mut rows: Vec<Row>, mut free_lines: usize) -> io::Result<()> {
-    let width = out.width().unwrap_or(USUAL_WIDTH);
-    for row in rows.iter_mut().rev() {
-        let missing_lines = row.lines(width.max(USUAL_WIDTH)).len().saturating_sub(row.max_lines);
-        let granted = missing_lines.min(free_lines);
-        row.max_lines += granted;
-        free_lines -= granted;
-    }
-
-    for row in &rows {
-        let max_lines = row.max_lines * USUAL_WIDTH.div_ceil(width.max(1));
-        let mut lines = row.lines(width);
-        let is_truncated = lines.len() > max_lines;
-        lines.truncate(max_lines);
-        if is_truncated && let Some(last) = lines.last_mut() {
-            if columns(last) >= width {
-                last.pop();
-            }
-            last.push('…');
-        }
-        writeln!(out, "{}", lines.join("\n"))?;
-    }
-    Ok(())
 }

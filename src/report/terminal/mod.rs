@@ -1,5 +1,6 @@
-//! Writes the short reports that a terminal shows. `--verbose`, a pipe and a file get the full report of `text.rs`.
+//! Writes the short reports of a terminal and of the format `short`. The full report is in `text.rs`.
 
+mod explanation;
 mod intact;
 mod problems;
 
@@ -10,6 +11,7 @@ use veritar_verify::{Verdict, Verification};
 use crate::prose::TextWriter;
 use crate::text::lacks_only_rules;
 
+pub use explanation::{Detail, write_short_explanation};
 pub use intact::{checks_made, missing_checksums};
 pub(crate) use intact::{missing_authentication, unknown_result, write_pass_line};
 pub(crate) use problems::is_about_repair;
@@ -17,7 +19,7 @@ pub use problems::write_problems;
 
 /// Whether `out` gets the short reports.
 pub(crate) fn is_short(out: &dyn TextWriter, verbose: bool) -> bool {
-    out.width().is_some() && !verbose
+    out.is_short() && !verbose
 }
 
 /// Writes the short report on one archive.

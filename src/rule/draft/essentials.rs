@@ -11,7 +11,7 @@
 
 use std::collections::{BTreeMap, BTreeSet, HashMap, HashSet};
 
-use veritar_core::EntryKind;
+use veritar_core::{EntryKind, is_attribute_file};
 
 use super::roles::{ChangingDirectory, FileRole, changing_directory, file_role};
 use super::{DraftMember, DraftRule, Requirement, expected_minimum, patterns};
@@ -45,7 +45,7 @@ struct Located<'m> {
 /// Returns the rules for the essential members. Every archive satisfies them.
 pub(super) fn rules(members: &[DraftMember], archives: usize) -> Vec<DraftRule> {
     // macOS stores attributes in `._` files, which would hide that everything else is in one directory.
-    let relevant: Vec<&DraftMember> = members.iter().filter(|member| !name(&member.path).starts_with(b"._")).collect();
+    let relevant: Vec<&DraftMember> = members.iter().filter(|member| !is_attribute_file(&member.path)).collect();
     let depth = top_depth(&relevant);
     let located: Vec<Located<'_>> = relevant.iter().filter_map(|member| Located::new(member, depth)).collect();
 

@@ -4,6 +4,7 @@ use std::collections::BTreeSet;
 use std::fmt::Write as _;
 
 use super::{DraftInfo, DraftMode, DraftRule, Proposal, Requirement, essentials};
+use veritar_core::toml_quoted;
 
 /// Returns the text of the rule file.
 pub(super) fn text(info: &DraftInfo, detect: &[String], rules: &[DraftRule]) -> String {
@@ -52,7 +53,7 @@ fn write_head(out: &mut String, info: &DraftInfo) {
             info.recognised.join("`, `"),
         );
     }
-    let (id, title, product) = (quoted(&info.id), quoted(&info.title), quoted(&info.product));
+    let (id, title, product) = (toml_quoted(&info.id), toml_quoted(&info.title), toml_quoted(&info.product));
     let _ = write!(out, "\nschema = 1\nid = {id}\ntitle = {title}\nproduct = {product}\n");
 }
 
@@ -66,7 +67,7 @@ fn write_detect(out: &mut String, patterns: &[String]) {
          [detect]\nany = [\n",
     );
     for pattern in patterns {
-        let _ = writeln!(out, "  {},", quoted(pattern));
+        let _ = writeln!(out, "  {},", toml_quoted(pattern));
     }
     out.push_str("]\n");
 }
@@ -102,17 +103,17 @@ fn write_archive(out: &mut String, info: &DraftInfo) {
 }
 
 fn write_rule(out: &mut String, rule: &DraftRule, ids: &mut BTreeSet<String>) {
-    let _ = writeln!(out, "\n[[entry]]\nid = {}", quoted(&identifier(&rule.pattern, ids)));
+    let _ = writeln!(out, "\n[[entry]]\nid = {}", toml_quoted(&identifier(&rule.pattern, ids)));
     if rule.requirement == Requirement::Member && rule.pattern.ends_with("**") {
         out.push_str("# This directory has too many names to list. Add rules for the important ones.\n");
     }
-    let _ = writeln!(out, "path = {}", quoted(&rule.pattern));
+    let _ = writeln!(out, "path = {}", toml_quoted(&rule.pattern));
     let min = essentials::min_count(rule);
     if min != 1 {
         let _ = writeln!(out, "count.min = {min}");
     }
     if let Some(kind) = rule.kind {
-        let _ = writeln!(out, "kind = {}", quoted(kind.as_str()));
+        let _ = writeln!(out, "kind = {}", toml_quoted(kind.as_str()));
     }
     if let Some(min) = rule.min_size() {
         let _ = writeln!(out, "size.min = {min}");
@@ -124,12 +125,12 @@ fn write_rule(out: &mut String, rule: &DraftRule, ids: &mut BTreeSet<String>) {
     }
     let _ = match rule.probe {
         Some(Proposal { kind, content: Some(content) }) => {
-            writeln!(out, "probe = {{ kind = {}, content = {} }}", quoted(kind), quoted(content))
+            writeln!(out, "probe = {{ kind = {}, content = {} }}", toml_quoted(kind), toml_quoted(content))
         }
-        Some(Proposal { kind, content: None }) => writeln!(out, "probe = {}", quoted(kind)),
+        Some(Proposal { kind, content: None }) => writeln!(out, "probe = {}", toml_quoted(kind)),
         None => Ok(()),
     };
-    let _ = writeln!(out, "why = {}", quoted(&reason(rule)));
+    let _ = writeln!(out, "why = {}", toml_quoted(&reason(rule)));
 }
 
 /// Returns the `why` of a rule.
@@ -174,20 +175,4 @@ fn identifier(pattern: &str, ids: &mut BTreeSet<String>) -> String {
     let unused_id = std::iter::once(id.clone()).chain(numbered).find(|id| !ids.contains(id)).unwrap_or_default();
     ids.insert(unused_id.clone());
     unused_id
-}
-
-/// Quotes and escapes `text` as a TOML string.
-fn quoted(text: &str) -> String {
-    let mut out = String::from("\"");
-    for character in text.chars() {
-        match character {
-            '"' | '\\' => out.extend(['\\', character]),
-            _ if character.is_control() => {
-                let _ = write!(out, "\\u{:04X}", u32::from(character));
-            }
-            _ => out.push(character),
-        }
-    }
-    out.push('"');
-    out
 }

@@ -76,10 +76,13 @@ fn add_cluster_steps(steps: &mut Vec<Step>, set: ClusterRestore<'_>) {
         // The first step that changes the machine already needs the old manager's address.
         if let Some(step) = steps.iter_mut().find(|step| !step.is_read_only) {
             let address = set.manager_address().unwrap_or("which no archive states");
-            let hint =
-                format!("to add it, run `ip addr add {}/32 dev INTERFACE`", set.manager_address().unwrap_or("ADDRESS"));
+            // Every machine has a loopback address.
+            let hint = match set.manager_address().unwrap_or("ADDRESS") {
+                loopback if loopback.starts_with("127.") => String::new(),
+                address => format!("; to add it, run `ip addr add {address}/32 dev INTERFACE`"),
+            };
             let manager = if set.keeps_swarm() { "a manager of the existing Swarm, or else " } else { "" };
-            step.needs.insert(0, format!("{manager}a machine with the address of the old manager, {address}; {hint}"));
+            step.needs.insert(0, format!("{manager}a machine with the address of the old manager, {address}{hint}"));
             step.needs.extend(set.data_path_address().map(|address| format!("its address for data too, {address}")));
         }
         steps.push(join_nodes(set));

@@ -96,6 +96,7 @@ const KEYS: &[Key] = &[
     Key { name: "archive-hash", kind: ValueKind::Digests, default: &[] },
     Key { name: "certificate", kind: ValueKind::Files, default: &[] },
     Key { name: "fail-on", kind: ValueKind::Word(["error", "warning"]), default: &["error"] },
+    Key { name: "format", kind: ValueKind::Word(["text", "short"]), default: &["text"] },
     Key { name: "group", kind: ValueKind::Groups, default: &[] },
     Key { name: "hash", kind: ValueKind::Digests, default: &["sha256"] },
     Key { name: "max-age", kind: ValueKind::Duration, default: &[] },

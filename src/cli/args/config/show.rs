@@ -3,8 +3,7 @@
 
 use std::io::Write;
 
-use veritar_core::{Limits, code, escaped_path};
-use veritar_report::write_json;
+use veritar_core::{Limits, code, escaped_path, toml_quoted};
 
 use super::{
     Config, ConfigFile, KEYS, Key, LIMIT_ENV, SEVERITY_ENV, ValueKind, comma_separated_values, directories, variable,
@@ -54,13 +53,13 @@ fn write_keys(out: &mut dyn Write, config: &Config) -> std::io::Result<()> {
             }
             // Digests of the archive file default to those of the members.
             (ValueKind::Digests, None) => {
-                let text = quoted(&member_digests(config))?;
+                let text = toml_quoted(&member_digests(config));
                 write_row(out, key.name, &text, "default: same as hash")?;
                 continue;
             }
-            (kind, Some(first)) if !kind.is_list() => quoted(first)?,
+            (kind, Some(first)) if !kind.is_list() => toml_quoted(first),
             _ => {
-                let all = values.iter().map(|value| quoted(value)).collect::<std::io::Result<Vec<_>>>()?;
+                let all = values.iter().map(|value| toml_quoted(value)).collect::<Vec<_>>();
                 format!("[{}]", all.join(", "))
             }
         };
@@ -85,7 +84,7 @@ fn write_severities(out: &mut dyn Write, config: &Config) -> std::io::Result<()>
         };
         let found = in_environment(SEVERITY_ENV, code.id).or_else(|| config.files.iter().find_map(in_file));
         if let Some((word, origin_text)) = found {
-            write_row(out, &quoted(code.id)?, &quoted(&word)?, &origin_text)?;
+            write_row(out, &toml_quoted(code.id), &toml_quoted(&word), &origin_text)?;
         }
     }
     Ok(())
@@ -140,13 +139,6 @@ fn environment_origin(name: &str) -> String {
 
 fn file_origin(file: &ConfigFile) -> String {
     escaped_path(&file.path).to_string()
-}
-
-/// Quotes `text` as a string literal that is valid in both TOML and JSON.
-fn quoted(text: &str) -> std::io::Result<String> {
-    let mut out = Vec::new();
-    write_json(&mut out, &text)?;
-    Ok(String::from_utf8_lossy(&out).into_owned())
 }
 
 fn write_row(out: &mut dyn Write, name: &str, value: &str, origin_text: &str) -> std::io::Result<()> {

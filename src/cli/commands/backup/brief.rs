@@ -16,7 +16,7 @@ use veritar_verify::{Verdict, Verification};
 
 use super::show::{failed_file_label, is_receipt, overall, summary};
 
-/// The number of terminal rows for a successful backup. Warnings are shortened to fit.
+/// The number of terminal rows for a successful backup. Warnings that do not fit are only counted.
 const MAX_ROWS: usize = 6;
 
 const WARNING_LABEL: &str = "warning: ";
@@ -76,8 +76,8 @@ fn write_deleted(out: &mut dyn TextWriter, result: &BackupResult) -> io::Result<
     }
 }
 
-/// Writes the warnings, beginning with the new ones. If they need more than `free_rows`, each is shortened to one row,
-/// and a last row refers to the receipt.
+/// Writes the warnings, beginning with the new ones. If they need more than `free_rows`, a last row refers to the
+/// receipt for the others.
 fn write_warnings(out: &mut dyn TextWriter, receipt: &Receipt, free_rows: usize, width: usize) -> io::Result<()> {
     let known = receipt.warnings.iter().filter(|warning| !receipt.new_warnings.contains(warning));
     let warnings = receipt.new_warnings.iter().chain(known);
@@ -96,10 +96,18 @@ fn write_warnings(out: &mut dyn TextWriter, receipt: &Receipt, free_rows: usize,
     if rows(&lines.join("\n"), width) <= free_rows {
         return lines.iter().try_for_each(|line| writeln!(out, "{line}"));
     }
-    for line in lines.iter().take(free_rows.saturating_sub(1)) {
-        writeln!(out, "{}", shortened(line, width))?;
+    // A new warning that ends with a command is never left out.
+    let mut shown = receipt.new_warnings.iter().rposition(|warning| warning.contains('`')).map_or(0, |last| last + 1);
+    while shown < lines.len() && rows(&lines[..=shown].join("\n"), width) < free_rows {
+        shown += 1;
     }
-    writeln!(out, "see the receipt (ARCHIVE.manifest.json) for the full text of {}", counted(lines.len(), "warning"))
+    for line in &lines[..shown] {
+        out.prose(WARNING_LABEL, line.trim_start_matches(WARNING_LABEL))?;
+    }
+    if shown == lines.len() {
+        return Ok(());
+    }
+    writeln!(out, "see the receipt (ARCHIVE.manifest.json) for {} in all", counted(lines.len(), "warning"))
 }
 
 /// Writes the cause of a failure with its next step, and the files that the run left.

@@ -1,9 +1,10 @@
 //! Finds the archives that `veritar rules init --from` names.
 
-use std::collections::BTreeSet;
 use std::ops::ControlFlow;
 use std::path::Path;
 
+use veritar_audit::in_series;
+use veritar_history::Grouping;
 use veritar_io::ArchivePath;
 use veritar_rule::MAX_DRAFT_ARCHIVES;
 use veritar_verify::{Exclusions, FoundArchives};
@@ -65,9 +66,7 @@ fn search(directory: &ArchivePath) -> Result<ControlFlow<Exit, Vec<ArchivePath>>
         return Ok(ControlFlow::Break(Exit::Usage));
     }
 
-    let letters = |name: &str| name.chars().filter(|character| character.is_alphabetic()).collect::<String>();
-    let series: BTreeSet<String> = archives.iter().filter_map(ArchivePath::file_name).map(letters).collect();
-    if series.len() > 1 {
+    if in_series(&archives, &Grouping::default(), |_| None).len() > 1 {
         output::print_warning(&format!(
             "the names in {directory} suggest several kinds of backup, and the draft requires only what they all \
              contain; to draft rules for one kind, name its files"
