@@ -48,6 +48,7 @@ const UNREADABLE: &[&Code] =
 pub fn is_salvageable(code: &Code) -> bool {
     let is_damage = code.on_error == OnError::Fail && Area::of(code).is_salvageable();
     let other_codes = [
+        &code::MANGLED_SWAPPED,
         &code::RULE_TAR_POLICY,
         &code::SOURCE_DIGEST,
         &code::CHECKSUM_MISMATCH,

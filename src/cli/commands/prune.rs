@@ -106,6 +106,7 @@ pub(crate) fn run(args: &PruneArgs) -> Result<Exit, CliError> {
 
 /// Writes which archives of a series were deleted and which were kept.
 fn show(out: &mut dyn Write, target: &Target, series: &SeriesId, result: &Expired, args: &PruneArgs) -> io::Result<()> {
+    let mut warnings = result.all_warnings();
     if !args.quiet {
         let word = if args.dry_run { "would be deleted" } else { "deleted" };
         let (deleted, kept) = (result.archives.len(), result.kept.len());
@@ -124,11 +125,13 @@ fn show(out: &mut dyn Write, target: &Target, series: &SeriesId, result: &Expire
             let reasons: Vec<&str> = reasons.iter().map(|reason| reason.as_str()).collect();
             writeln!(out, "  {:<width$} {} ({})", "kept", escaped_path(path), reasons.join(", "))?;
             if let Some(kept) = beyond_policy.next_if(|kept| path.ends_with(&kept.archive)) {
-                writeln!(out, "  {:<width$} {}", "", kept.explain(&target.path().to_string_lossy()))?;
+                let explanation = kept.explain(&target.path().to_string_lossy());
+                writeln!(out, "  {:<width$} {explanation}", "")?;
+                warnings.retain(|warning| !warning.message.ends_with(&explanation));
             }
         }
     }
-    show_warnings(out, &result.all_warnings())
+    show_warnings(out, &warnings)
 }
 
 fn show_warnings(out: &mut dyn Write, warnings: &[RunFinding]) -> io::Result<()> {

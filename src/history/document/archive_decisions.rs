@@ -43,18 +43,28 @@ impl ArchiveDecisions {
         if let Some(chain) = &mut receipt.possible_chain {
             chain.doubted.take_if(|doubted| self.full.contains_key(doubted));
         }
+        for archive in self.expired.keys() {
+            receipt.forget_advice("--expire", archive);
+        }
         if !self.is_full(receipt) {
             return;
         }
         receipt.add_fact(Receipt::CONFIRMED_FACT, "full".to_owned());
         receipt.possible_chain = None;
         receipt.facts.remove(Receipt::RETENTION_FACT);
-        let answered = format!("--full {}", shell_quoted(&receipt.archive));
-        receipt.new_warnings.retain(|warning| !warning.contains(&answered));
+        receipt.forget_advice("--full", &receipt.archive.clone());
         if receipt.may_be_incremental() {
             let ChainPosition { snapshot, unlisted_files, .. } = receipt.chain.take().unwrap_or_default();
             receipt.chain = Some(ChainPosition { snapshot, unlisted_files, ..ChainPosition::default() });
         }
+    }
+}
+
+impl Receipt {
+    /// Removes the warnings that advise an option which the user has given since.
+    fn forget_advice(&mut self, option: &str, archive: &str) {
+        let advice = format!("{option} {}`", shell_quoted(archive));
+        self.new_warnings.retain(|warning| !warning.contains(&advice));
     }
 }
 

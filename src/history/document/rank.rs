@@ -28,7 +28,11 @@ impl Rank {
     #[must_use]
     pub fn of_all(findings: &[Finding], layers: &[Layer]) -> Vec<Self> {
         let cause = first_damage(findings);
-        let is_partial = findings.iter().any(|finding| finding.code == code::TAR_NEXT_VOLUME.id);
+        // Rules may only fail to match because a part of the archive is elsewhere.
+        let is_partial = findings.iter().any(|finding| {
+            finding.severity == Severity::Error
+                && [&code::TAR_NEXT_VOLUME, &code::RULE_TAR_POLICY].contains(&finding.known_code())
+        });
         let mut ranks = Vec::new();
         for finding in findings {
             let mut rank = Self::of(finding);

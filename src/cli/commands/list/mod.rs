@@ -17,7 +17,7 @@ use clap::{Args as ClapArgs, ValueEnum, ValueHint};
 use veritar_archive::WorkerPool;
 use veritar_audit::CatalogEntry;
 use veritar_core::code::{self, Severity};
-use veritar_core::{ArchiveCondition, Finding, Location, escaped, escaped_message, is_salvageable};
+use veritar_core::{ArchiveCondition, Finding, FindingKind, Location, escaped, escaped_message, is_salvageable};
 use veritar_io::ArchivePath;
 use veritar_report::{FileLocator, Listed, Lister, ListingColumns, ListingError, ListingFormat, ListingSelection};
 use veritar_rule::ExtractionCheck;
@@ -373,8 +373,10 @@ fn list_members(
 
     // The digests of the archive files are listed even if no member could be read.
     write_end(&findings, file_digests, format, columns, is_header_written).map_err(|error| CliError::output(&error))?;
-    let is_damage = |finding: &Finding| finding.severity == Severity::Error && is_salvageable(finding.code);
-    if !args.salvage && !args.anomalies && condition == ArchiveCondition::Damaged && findings.iter().any(is_damage) {
+    let is_damage = |finding: &Finding| {
+        finding.severity == Severity::Error && finding.kind() == FindingKind::Damaged && is_salvageable(finding.code)
+    };
+    if !args.salvage && !args.anomalies && findings.iter().any(is_damage) {
         output::print_note("--salvage also lists what can be recovered after damage");
     }
     if has_problems && count == ArchiveCount::One {
