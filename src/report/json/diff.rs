@@ -33,8 +33,9 @@ pub(crate) struct DiffDocument<'a> {
     #[serde(serialize_with = "differences")]
     differences: Option<&'a Differences>,
     /// The members that one side has, in a place that the other side has not read completely. Sorted by path.
+    /// Absent if a side is a receipt.
     #[schemars(with = "Vec<UnknownObject<'static>>")]
-    #[serde(serialize_with = "unknown")]
+    #[serde(serialize_with = "unknown", skip_serializing_if = "Option::is_none")]
     unknown: Option<&'a Differences>,
 }
 
@@ -54,8 +55,6 @@ struct CountsObject {
     same: u64,
     /// The number of files that have the same size on both sides, but lack a digest on one of them.
     undecided: u64,
-    /// The length of the list `unknown`.
-    unknown: u64,
 }
 
 #[derive(Debug, Serialize, JsonSchema)]
@@ -94,8 +93,8 @@ pub fn write_diff_document(out: &mut dyn Write, sides: &ComparedSides<'_>) -> io
 
 impl CountsObject {
     fn of(counts: &DifferenceCounts) -> Self {
-        let DifferenceCounts { added, removed, moved, changed, same, undecided, unknown, .. } = *counts;
-        Self { added, removed, moved, changed, same, undecided, unknown }
+        let DifferenceCounts { added, removed, moved, changed, same, undecided, .. } = *counts;
+        Self { added, removed, moved, changed, same, undecided }
     }
 }
 
