@@ -11,6 +11,8 @@ use veritar_archive::FileName;
 use veritar_history::document::{ArchiveRecord, Overall, SecretOptions};
 use veritar_history::{SeriesTables, words_of};
 use veritar_io::{ArchivePath, is_in_cold_storage};
+use veritar_report::add_rescue_to_record;
+use veritar_steps::rescue_of;
 use veritar_verify::{FoundArchives, StoredList};
 
 use crate::assessment::{Audit, audit_with};
@@ -131,8 +133,14 @@ impl<'a> BackupCollection<'a> {
                 self.observed.skipped.push(SkippedFile::at(&path));
                 self.observed.with_intact_layers.insert(path.name());
             }
-            _ => {
-                let record = with_vendor_check(record, self.options.vendor_check.as_deref());
+            path => {
+                let mut record = with_vendor_check(record, self.options.vendor_check.as_deref());
+                // The advice depends on the run, so it is not stored. The record of an inner archive has another name.
+                if let Some(path) = path.filter(|path| path.name() == record.source)
+                    && let Some(rescue) = rescue_of(&record)
+                {
+                    add_rescue_to_record(&mut record, rescue, &path, &self.options.series.repeated.opening);
+                }
                 self.verified.insert(position, self.packed.pack(prepared(record)));
             }
         }

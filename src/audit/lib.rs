@@ -109,6 +109,6 @@ pub use render::{
 };
 pub use results::{Catalog, CatalogEntry, JOB_FILES, OverviewSettings, Partition, ReadSettings, Results, Role, Start};
 pub use stated_checks::StatedChecks;
-pub use verification::{add_rescue_advice, may_change_on_retry, record_attempt, survey_for_steps};
+pub use verification::{may_change_on_retry, record_attempt, survey_for_steps};
 pub use veritar_history::cluster::{AuditedArchive, PartKind};
 pub use veritar_steps::{ClusterRestore, DtrPorts, RestoreTarget, Step, UserOptions, flaws, severity_options};

@@ -2,12 +2,10 @@
 
 use std::time::Duration;
 
-use veritar_core::Opening;
 use veritar_history::VerifiedSets;
 use veritar_history::document::{ArchiveRecord, Overall, Unverified};
 use veritar_io::{ArchivePath, is_in_cold_storage};
-use veritar_report::{ArchiveReport, add_rescue_to_record, archive_record};
-use veritar_steps::rescue_of;
+use veritar_report::{ArchiveReport, archive_record};
 use veritar_verify::{Error, SurveyRequest, Verification};
 
 /// Returns the request for the facts that the restore steps need.
@@ -33,13 +31,6 @@ pub fn record_attempt(
         record = ArchiveRecord { is_cold, modified, bytes: archive.bytes().unwrap_or_default(), ..record };
     }
     (record, report)
-}
-
-/// Adds the command that saves the data of a damaged archive. It depends on the run, so stored results lack it.
-pub fn add_rescue_advice(record: &mut ArchiveRecord, archive: &ArchivePath, opening: &Opening) {
-    if let Some(rescue) = rescue_of(record) {
-        add_rescue_to_record(record, rescue, archive, opening);
-    }
 }
 
 /// Whether a later run may get a result for this archive, which could change the verdict of the audit.

@@ -13,8 +13,7 @@ use veritar_io::ArchivePath;
 use veritar_verify::{Archive, Error, Exclusions, FolderChecksums, FoundArchives, SurveyRequest, verify_with_facts};
 
 use crate::collection::{AuditSources, BackupCollection};
-use crate::options::options_to_repeat;
-use crate::verification::{add_rescue_advice, record_attempt, survey_for_steps};
+use crate::verification::{record_attempt, survey_for_steps};
 
 pub use crate::readiness::Readiness;
 pub use options::{AuditOptions, ClusterPart};
@@ -74,8 +73,7 @@ fn audit_locations(
         if let Err(error @ Error::Secret(_)) = result {
             return Err(error);
         }
-        let (mut record, _) = record_attempt(path, result.map(Some), started.elapsed());
-        add_rescue_advice(&mut record, path, &options_to_repeat(&verifying).opening);
+        let (record, _) = record_attempt(path, result.map(Some), started.elapsed());
         collection.add(position, record);
     }
 

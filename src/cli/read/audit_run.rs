@@ -9,9 +9,8 @@ use std::time::{Duration, Instant};
 
 use veritar_audit::{
     AuditedArchive as _, CatalogEntry, HeldLists, OverviewSettings, Partition, Results, Start, StatedChecks,
-    add_rescue_advice, is_other_file, record_attempt, survey_for_steps,
+    is_other_file, record_attempt, survey_for_steps,
 };
-use veritar_core::Opening;
 use veritar_history::SeriesTables;
 use veritar_history::document::{ArchiveRecord, Overall, Unverified};
 use veritar_io::{ArchivePath, is_in_cold_storage};
@@ -43,7 +42,6 @@ pub(crate) struct AuditRun {
     /// Present if the overview of each intact archive is stored for `veritar show`.
     overview: Option<OverviewSettings>,
     held_lists: HeldLists,
-    opening: Opening,
 }
 
 /// The result of trying to verify one archive.
@@ -86,13 +84,7 @@ impl AuditRun {
         let survey = SurveyRequest { wants_overview: overview.is_some(), ..survey_for_steps() };
         let stated = StatedChecks::new(tables)?;
         let batch = Batch { stated, archives, records, checksums, exclusions, inside, options, survey, secrets };
-        Ok(Self {
-            batch,
-            results: results.cloned(),
-            overview,
-            held_lists: HeldLists::default(),
-            opening: typed.opening(),
-        })
+        Ok(Self { batch, results: results.cloned(), overview, held_lists: HeldLists::default() })
     }
 
     /// Also uses the checksum lists in the directories above an archive, up to the `named` ones.
@@ -156,13 +148,7 @@ impl AuditRun {
         }
         let run = Arc::clone(self);
         let read = move |archive: &ArchivePath, threads: usize, progress: &Arc<Progress>| {
-            let mut attempt = run.read(archive, isolation, threads, progress);
-            if let AuditAttempt::Verified(record) | AuditAttempt::Known(record) = &mut attempt
-                && run.batch.inside.is_empty()
-            {
-                add_rescue_advice(record, archive, &run.opening);
-            }
-            attempt
+            run.read(archive, isolation, threads, progress)
         };
         let mut next = 0;
         for_each_archive(archives, self.batch.options.read.threads, typed, signals, read, |_, attempt| {

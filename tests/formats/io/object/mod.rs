@@ -136,7 +136,7 @@ fn archives(report: &str, folder: &str) -> Vec<(String, String)> {
         for field in ["seconds", "modified"] {
             archive.as_object_mut().unwrap().remove(field);
         }
-        (source, archive.to_string().replace(folder, ""))
+        (source, archive.to_string().replace(&passphrase(), "passphrase").replace(folder, ""))
     });
     let mut archives: Vec<(String, String)> = archives.collect();
     archives.sort();

@@ -125,7 +125,10 @@ fn chunks_after_lost_bytes_are_authenticated() {
         let repair = |removed: usize, added: &[u8], option: &str| {
             damage(&folder, &whole, removed, added);
             let (code, text) = folder.run(&format!("{REPAIR} {option}"));
-            assert_eq!((code, text.contains("--allow-unauthenticated")), (1, option.is_empty()), "{text}");
+            // The next command repeats the option.
+            let is_advised =
+                text.lines().any(|line| line.contains("--allow-unauthenticated") && !line.contains("veritar extract"));
+            assert_eq!((code, is_advised), (1, option.is_empty()), "{text}");
             // The session-key packet is the same, and the salt is new.
             let key_bytes = 6 + usize::from(whole[5]);
             assert!(folder.read("new")[..key_bytes] == whole[..key_bytes]);
