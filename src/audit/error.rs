@@ -1,7 +1,7 @@
 //! The errors that keep an audit from starting.
 
-use veritar_backup::PublishError;
 use veritar_core::escaped_message;
+use veritar_io::store::PublishError;
 
 /// The stored results or the history of rehearsals cannot be used. The message is safe to print.
 #[derive(Debug, thiserror::Error)]

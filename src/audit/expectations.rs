@@ -213,7 +213,7 @@ fn audit_records(
 }
 
 fn findings_of(audit: Audit) -> impl Iterator<Item = Finding> {
-    let of_series = audit.series.listed.into_iter().flat_map(|series| series.findings);
+    let of_series = audit.series.listed.into_iter().flat_map(|series| series.entries).map(|entry| entry.finding);
     of_series.chain(audit.sets.into_iter().flat_map(|set| set.findings))
 }
 

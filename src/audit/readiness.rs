@@ -30,14 +30,14 @@ impl Readiness {
     }
 
     /// Returns the verdict that the worst of `findings` leads to.
-    pub(crate) fn of(findings: &[Finding], fail_on_warning: bool) -> Self {
+    pub(crate) fn of<'a>(findings: impl IntoIterator<Item = &'a Finding>, fail_on_warning: bool) -> Self {
         let of_finding = |finding: &Finding| match (finding.severity, finding.code.on_error) {
             (Severity::Error, OnError::Fail) => Self::NotReady,
             (Severity::Error, OnError::Inconclusive) => Self::Undecided,
             (Severity::Warning, _) if fail_on_warning => Self::NotReady,
             _ => Self::Ready,
         };
-        findings.iter().map(of_finding).max().unwrap_or(Self::Ready)
+        findings.into_iter().map(of_finding).max().unwrap_or(Self::Ready)
     }
 }
 

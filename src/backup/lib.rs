@@ -145,8 +145,8 @@ pub use ping::{PingEvent, PingUrl};
 pub use pipeline::{BackupOptions, BackupResult, OnFailure, Preview, back_up, preview};
 pub use product::{PlannedStep, Product, rules_for};
 pub use publish::{
-    Expired, Files, Pruner, PublishError, Readers, Retention, StoredReceipts, Target, TargetDirectory, held_archives,
-    is_partial_name, write_refusal_report,
+    Expired, Pruner, PublishError, Retention, StoredReceipts, Target, TargetDirectory, held_archives,
+    write_refusal_report,
 };
 pub use receipt::receipt_of_refusal;
 pub use status::{Expectations, Status, write_status, write_status_metrics};

@@ -1,4 +1,4 @@
-//! Reads bytes from files, pipes and object stores.
+//! Reads and writes files, pipes and object stores.
 //!
 //! This crate is internal and may change in any release. The stable interface is the crate `veritar`.
 //!
@@ -8,6 +8,7 @@
 //! - A [`Source`] is a stream of bytes that is read once. It lends its next bytes without a copy, and hands out larger
 //!   pieces as shared [`Chunk`]s. [`open_file`] and [`Object`] create sources, and so does [`MemorySource`].
 //! - [`ReadAt`] reads in any order, which repairs need.
+//! - [`store`] writes files atomically, on a disk or in an object store.
 //! - [`process`] runs other programs, and keeps secrets out of their messages.
 //!
 //! A short read means that the input has ended. Only real failures of the disk or network are errors.
@@ -52,6 +53,7 @@ mod sha1;
 mod sha256;
 mod source;
 mod spool;
+pub mod store;
 
 pub use checksums::{ChecksumAlgorithms, ChecksumHasher};
 #[cfg(feature = "http")]

@@ -6,6 +6,7 @@ use veritar_core::{Finding, SizeRatio, counted, counted_as, human_duration};
 use crate::condition::{ConditionResult, Conditions};
 use crate::evaluation::EndMarker;
 use crate::kind::Rule;
+use crate::policy_key::PolicyKey;
 use crate::set::{FindingOverrides, MinEntries, RuleSeverity};
 use crate::set_findings::SetFindings;
 
@@ -50,7 +51,7 @@ impl SetFindings<'_> {
             self.add(&code::RULE_ENTRIES, "archive.entries", overrides, self.archive.clone(), message);
         }
 
-        if let Some(policy) = rules.policy("encryption")
+        if let Some(policy) = rules.policy(PolicyKey::Encryption)
             && !facts.encrypted
         {
             let verb = if policy.severity == Some(Severity::Error) { "requires" } else { "recommends" };
@@ -64,7 +65,7 @@ impl SetFindings<'_> {
     /// Checks the end marker and trailing data.
     pub(crate) fn check_end(&mut self) {
         let (rules, facts) = (&self.set.archive, self.context.facts);
-        if let Some(policy) = rules.policy("end-marker")
+        if let Some(policy) = rules.policy(PolicyKey::EndMarker)
             && facts.is_complete
         {
             let message = match facts.end_marker {
@@ -82,7 +83,7 @@ impl SetFindings<'_> {
             }
         }
 
-        if let Some(policy) = rules.policy("trailing-data")
+        if let Some(policy) = rules.policy(PolicyKey::TrailingData)
             && facts.trailing_bytes > 0
         {
             let bytes = counted(facts.trailing_bytes, "byte");

@@ -47,10 +47,9 @@ pub fn single_file_rules() -> impl Iterator<Item = &'static Arc<RuleSet>> {
     ["bbolt", "etcd-snapshot", "postgres-custom", "redis", "sql-dump", "sqlite"].into_iter().filter_map(find_built_in)
 }
 
-/// Returns whether a built-in rule set exists for `product`. It searches the text, so no rule file has to be parsed.
+/// Returns whether a built-in rule set exists for `product`.
 pub fn is_known_product(product: &str) -> bool {
-    let line = format!("\nproduct = \"{product}\"\n");
-    BUILT_IN_FILES.iter().any(|(_, text)| text.contains(&line))
+    Outline::all().any(|outline| outline.product == product)
 }
 
 /// Whether `id` is one of the built-in rule sets with a check from the vendor's manual.

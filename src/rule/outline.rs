@@ -19,6 +19,7 @@ pub(crate) struct Outline {
     pub(crate) id: &'static str,
     /// The rule set that it extends.
     pub(crate) base: Option<&'static str>,
+    pub(crate) product: &'static str,
     pub(crate) is_detectable: bool,
     pub(crate) compares_checksums: bool,
     /// Whether the rule set has a `[root]` table, which makes its patterns relative to the directory of a backup.
@@ -58,8 +59,9 @@ impl Outline {
             let (id, properties) = first.split_once(' ').unwrap_or((first, ""));
             let has = |property: &str| properties.split(' ').any(|word| word == property);
             let [is_detectable, has_root, compares_checksums] = ["detect", "root", "checksums"].map(has);
-            let base = properties.split(' ').find_map(|word| word.strip_prefix("extends="));
-            Self { id, base, is_detectable, compares_checksums, has_root, lines }
+            let value = |prefix: &str| properties.split(' ').find_map(|word| word.strip_prefix(prefix));
+            let (base, product) = (value("extends="), value("product=").unwrap_or(id));
+            Self { id, base, product, is_detectable, compares_checksums, has_root, lines }
         })
     }
 
@@ -130,7 +132,7 @@ mod tests {
         let folders: BTreeSet<String> = folder_patterns.map(|pattern| format!("folder 0 {}", pattern.text)).collect();
         let lines: Vec<String> = folders.into_iter().chain(patterns).chain(expressions).collect();
         let base = set.base.as_ref().map(|base| format!(" extends={}", base.id())).unwrap_or_default();
-        format!("{}{}{base}\n{}", set.id, properties.collect::<String>(), lines.join("\n"))
+        format!("{}{}{base} product={}\n{}", set.id, properties.collect::<String>(), set.product, lines.join("\n"))
     }
 
     /// Reads a rule file without the outline, which may be outdated.

@@ -3,6 +3,7 @@
 use serde_json::Value;
 use support::sampled;
 use support::shell::Shell;
+use veritar_history::document::Receipt;
 
 /// `night COMMAND…` changes one file and backs up. tar compares times, so each step has a time of its own.
 const FUNCTIONS: &str = r#"
@@ -102,8 +103,10 @@ fn an_increment_with_nearly_all_old_files_keeps_its_full_backup() {
 fn one_command_can_make_full_and_incremental_backups() {
     let site = old_site();
     let night = format!("night -- sh -c '{EITHER_LEVEL}'");
-    let output = run(&site, &format!("seq 99999 > app/large; sleep 0.02; {night}; {night}; {night}"));
-    assert!(!output.contains("shrunk") && !output.contains("shrank"), "{output}");
+    run(&site, &format!("seq 99999 > app/large; sleep 0.02; {night}; {night}; {night}"));
+    let receipts = site.ok("cat b/*.manifest.json");
+    let receipts: Vec<Receipt> = serde_json::Deserializer::from_str(&receipts).into_iter().flatten().collect();
+    assert_eq!(receipts.iter().map(|receipt| receipt.shrunk_since).collect::<Vec<_>>(), [None; 3]);
     assert_steps_restore_the_source(&site);
 
     run(&site, &format!("rm stamp; {night}"));

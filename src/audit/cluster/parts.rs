@@ -188,7 +188,7 @@ impl PartJobs<'_> {
 
     fn claim(&self, position: usize, series: &Series) -> Claim {
         Claim {
-            verdict: Readiness::of(&series.findings, false),
+            verdict: Readiness::of(series.findings(), false),
             has_failed: !series.newest().is_some_and(|newest| newest.passes()),
             is_archive: !self.is_timeless(position),
             is_retired: self.jobs[position].is_retired,

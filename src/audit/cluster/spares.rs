@@ -30,8 +30,7 @@ pub(super) fn report_series(checked: &CheckedPart, part: &Part, options: &AuditO
 
 /// Returns each finding of a series, and whether it is routine.
 fn own_findings(series: &Series) -> impl Iterator<Item = (&Finding, bool)> {
-    let findings = series.findings.iter().enumerate();
-    let findings = findings.map(|(position, finding)| (finding, series.muted.contains(&position)));
+    let findings = series.entries.iter().map(|entry| (&entry.finding, entry.is_muted));
     let hidden_losses = series.hidden_losses.iter().filter(|hidden| hidden.is_new);
     findings.chain(hidden_losses.map(|hidden| (&hidden.warning, false)))
 }
@@ -63,7 +62,7 @@ fn report_spare(spare: &Spare, part: &CheckedPart, options: &AuditOptions, findi
             // A copy has the same losses as its original. Archives are not late if the storage has replaced them.
             let is_known = |known: &Finding| (known.code, &known.message) == (finding.code, &finding.message);
             let is_replaced = part.is_timeless && finding.kind() == FindingKind::Late;
-            if is_replaced || part.leading.findings.iter().any(is_known) {
+            if is_replaced || part.leading.findings().any(is_known) {
                 continue;
             }
         }

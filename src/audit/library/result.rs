@@ -47,7 +47,7 @@ impl Audit {
             series.push(AuditSubject {
                 name: listed.name.clone(),
                 verdict: listed.verdict,
-                findings: listed.findings.clone(),
+                findings: listed.findings().cloned().collect(),
                 archives: listed.restored().map(|backup| backup.path.clone()).collect(),
                 steps: RestoreStep::all(listed.steps(records, &audit.options.series, &mut names)),
             });

@@ -30,10 +30,11 @@ impl<'a> AllSeries<'a> {
         for series in listed {
             let options = self.options.for_series(series.table.as_ref());
             let stated_name = newest(series).and_then(ArchiveRecord::database_name);
-            for (position, finding) in series.findings.iter().enumerate() {
+            for entry in &mut series.entries {
+                let finding = &entry.finding;
                 let is_harmless = dumps.explain(finding.code, stated_name, short_name(&series.name));
                 if is_harmless || !is_alarming_in_audit(finding, &options.lowered) {
-                    series.muted.insert(position);
+                    entry.is_muted = true;
                 }
             }
         }

@@ -68,7 +68,7 @@ impl<'a> AllSeries<'a> {
         let mut advised = Vec::new();
         for series in listed {
             let mut needs_table = rests_on_guess(series);
-            for finding in &mut series.findings {
+            for finding in series.entries.iter_mut().map(|entry| &mut entry.finding) {
                 needs_table |= confine_to_table(finding) && finding.severity > Severity::Info;
             }
             if needs_table && series.table.is_none() && series.draft.is_none() {
@@ -281,6 +281,6 @@ fn relative_to<'f>(directory: &str, files: &[BackupFile<'f>]) -> Vec<BackupFile<
 fn rests_on_guess(series: &Series) -> bool {
     let Some(newest) = series.newest() else { return false };
     let lacks_full_backup = series.chain_to(Some(newest)).first().is_some_and(|first| first.is_incremental);
-    let mut problems = series.findings.iter().filter(|finding| finding.severity > Severity::Info);
+    let mut problems = series.findings().filter(|finding| finding.severity > Severity::Info);
     problems.any(|finding| ABOUT_SCHEDULES.contains(&finding.code) || newest.has_only_new_files || lacks_full_backup)
 }

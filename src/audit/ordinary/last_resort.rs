@@ -52,7 +52,7 @@ impl Series {
                 text += &format!(", and of {}", counted(further, "further database"));
             }
         }
-        if self.findings.iter().any(|finding| *finding.code == code::RULE_MISSING) && self.fallback().is_none() {
+        if self.findings().any(|finding| *finding.code == code::RULE_MISSING) && self.fallback().is_none() {
             text += ", and the missing required files unless an older backup has them";
         }
         if first.is_incremental {

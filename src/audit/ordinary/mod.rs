@@ -34,6 +34,7 @@ mod newest;
 mod parts;
 mod runs;
 mod series_details;
+mod series_finding;
 mod steps;
 mod trends;
 mod unread;
@@ -65,6 +66,7 @@ use crate::options::AuditOptions;
 use crate::readiness::Readiness;
 use checks::Role;
 use cluster_signs::ClusterSign;
+use series_finding::SeriesFinding;
 
 pub(crate) use backup::{Backup, Condition};
 pub(crate) use checks::{PartContext, how_to_ignore, is_in_future};
@@ -165,12 +167,7 @@ pub struct Series {
     pub name: String,
     /// Whether the newest backup can be restored.
     pub verdict: Readiness,
-    /// The findings about the series, such as a missing backup.
-    pub findings: Vec<Finding>,
-    /// The positions in `findings` of the warnings that a quiet audit leaves out this time.
-    pub(crate) muted: BTreeSet<usize>,
-    /// The start of each reported pause of the job, by the position of its finding.
-    pub(crate) pauses: BTreeMap<usize, Timestamp>,
+    pub(crate) entries: Vec<SeriesFinding>,
     /// Whether the next backup seems to be running.
     is_being_written: bool,
     /// A short form of the name, which is safe to use in commands and differs between the series of an audit.
@@ -204,15 +201,12 @@ impl Series {
     /// Returns a stated series of which nothing can be checked, because of `finding`.
     fn without_backups(table: &SeriesTable, finding: Finding, options: &AuditOptions) -> Self {
         let is_overlap = *finding.code == code::AUDIT_SERIES_OVERLAP;
-        let findings =
-            vec![if is_overlap { finding } else { options.for_series(Some(table)).severities.apply(finding) }];
+        let finding = if is_overlap { finding } else { options.for_series(Some(table)).severities.apply(finding) };
         Self {
             name: table.name.clone(),
-            verdict: Readiness::of(&findings, options.fail_on_warning),
-            findings,
+            verdict: Readiness::of([&finding], options.fail_on_warning),
+            entries: vec![finding.into()],
             table: Some(table.clone()),
-            muted: BTreeSet::new(),
-            pauses: BTreeMap::new(),
             is_being_written: false,
             label: String::new(),
             backups: Vec::new(),
@@ -230,6 +224,11 @@ impl Series {
         }
     }
 
+    /// Returns the findings about the series, such as a missing backup.
+    pub fn findings(&self) -> impl Iterator<Item = &Finding> + Clone {
+        self.entries.iter().map(|entry| &entry.finding)
+    }
+
     /// Returns the record indexes of the newest archive and of the archives to restore.
     pub fn selected(&self) -> BTreeSet<usize> {
         self.newest().into_iter().chain(self.best_chain()).filter_map(|backup| backup.record).collect()
@@ -240,7 +239,7 @@ impl Series {
         ArchiveRecord {
             source: format!("series {}", self.name),
             verdict: self.verdict.into(),
-            findings: self.findings.iter().map(Into::into).collect(),
+            findings: self.findings().map(Into::into).collect(),
             // Monitoring alerts on this time, so it must be that of a backup which can be restored.
             made: self.restored().last().and_then(Backup::start),
             bytes: self.newest().map_or(0, |newest| newest.bytes),
@@ -255,33 +254,37 @@ impl Series {
 
     /// Returns the findings that a quiet audit prints.
     pub(crate) fn alarms(&self) -> impl Iterator<Item = &Finding> {
-        let has_errors = self.findings.iter().any(|finding| finding.severity == Severity::Error);
+        let has_errors = self.findings().any(|finding| finding.severity == Severity::Error);
         let fails_on_warnings = self.verdict != Readiness::Ready && !has_errors;
-        let is_printed = move |(position, finding): &(usize, &Finding)| match finding.severity {
+        let is_printed = move |entry: &&SeriesFinding| match entry.finding.severity {
             Severity::Error => true,
-            Severity::Warning => fails_on_warnings || !self.muted.contains(position),
+            Severity::Warning => fails_on_warnings || !entry.is_muted,
             Severity::Info => false,
         };
-        self.findings.iter().enumerate().filter(is_printed).map(|(_, finding)| finding)
+        self.entries.iter().filter(is_printed).map(|entry| &entry.finding)
     }
 
-    /// Returns the position of each warning that may be postponed, with a text that is the same while it lasts.
-    pub(crate) fn lasting_warnings(&self) -> Vec<(usize, String)> {
+    /// Returns each warning that may be postponed, with a text that is the same while it lasts.
+    pub(crate) fn lasting_warnings(&mut self) -> Vec<(&mut SeriesFinding, String)> {
         let newest = self.newest().map(Backup::name).unwrap_or_default();
-        let describe = |(position, finding): (usize, &Finding)| {
-            let may_last =
-                finding.severity == Severity::Warning && !self.muted.contains(&position) && !warns_of_loss(finding);
+        let mut warnings = Vec::new();
+        for entry in &mut self.entries {
+            let finding = &entry.finding;
+            if finding.severity != Severity::Warning || entry.is_muted || warns_of_loss(finding) {
+                continue;
+            }
             // This message has an age, and any other change of a message is news.
             let detail = if *finding.code == code::AUDIT_REHEARSAL_OLD { "" } else { &finding.message };
-            may_last.then(|| (position, format!("{} {} {}", self.name, finding.code.id, detail.replace(&newest, ""))))
-        };
-        self.findings.iter().enumerate().filter_map(describe).collect()
+            let description = format!("{} {} {}", self.name, finding.code.id, detail.replace(&newest, ""));
+            warnings.push((entry, description));
+        }
+        warnings
     }
 
     /// Adds a finding that comes from a comparison with other series.
     fn add(&mut self, finding: Finding, options: &AuditOptions) {
-        self.findings.push(options.for_series(self.table.as_ref()).severities.apply(finding));
-        self.verdict = self.verdict.max(Readiness::of(&self.findings, options.fail_on_warning));
+        self.entries.push(options.for_series(self.table.as_ref()).severities.apply(finding).into());
+        self.verdict = self.verdict.max(Readiness::of(self.findings(), options.fail_on_warning));
     }
 
     pub(crate) fn existing(&self) -> impl DoubleEndedIterator<Item = &Backup> {
@@ -432,8 +435,7 @@ impl<'a> AllSeries<'a> {
                     details,
                 ) {
                     Some(series) if group.is_unread && series.verdict == Readiness::Ready => {
-                        let failures =
-                            series.findings.iter().filter(|finding| *finding.code == code::AUDIT_OLDER_DAMAGED);
+                        let failures = series.findings().filter(|finding| *finding.code == code::AUDIT_OLDER_DAMAGED);
                         audit.warnings.extend(failures.map(|finding| finding.message.clone()));
                         audit.left_out.push((
                             series.name,

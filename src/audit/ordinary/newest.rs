@@ -111,7 +111,7 @@ impl AllSeries<'_> {
         let has_weak_time = newest.time.is_none_or(|time| time.source == TimeSource::File);
         search.chains.push(NewestChain {
             positions: links.iter().filter(|link| !link.is_empty_increment).filter_map(|link| link.record).collect(),
-            findings: series.findings.iter().filter(is_about_chain).chain(overlap).cloned().collect(),
+            findings: series.findings().filter(is_about_chain).chain(overlap).cloned().collect(),
             chosen_by_file_time_among: (has_weak_time && group.members.len() > 1).then_some(group.members.len()),
         });
     }

@@ -67,7 +67,7 @@ pub(crate) fn report_incomplete(
 
 fn describe(run: &OpenRun, all: &[&mut Series], options: &AuditOptions, details: &dyn Details) -> Option<Finding> {
     let series = &all[run.missing];
-    let is_reported = series.findings.iter().any(|finding| *finding.code == code::AUDIT_TOO_OLD);
+    let is_reported = series.findings().any(|finding| *finding.code == code::AUDIT_TOO_OLD);
     if is_reported || series.table.as_ref().is_some_and(SeriesTable::states_schedule) {
         return None;
     }

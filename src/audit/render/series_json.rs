@@ -103,7 +103,7 @@ impl<'a> SeriesDocument<'a> {
             table: series.table.as_ref().map(|table| &*table.name),
             proposed_table: series.draft.as_ref().map(ToString::to_string),
             has_shrunk: false,
-            findings: series.findings.iter().map(Finding::from).collect(),
+            findings: series.findings().map(Finding::from).collect(),
             to_restore: series.restored().map(|backup| &*backup.path).collect(),
             lost_seconds: series.lost_time(now).map(|lost| lost.as_secs()),
             loss: series.loss(records, &audit.options),

@@ -158,8 +158,7 @@ fn write_findings<'a>(
     explained: &mut Explained<'a>,
 ) -> io::Result<()> {
     let is_brief = options.is_brief(out) && !options.is_quiet;
-    let mut findings: Vec<_> =
-        if options.is_quiet { series.alarms().collect() } else { series.findings.iter().collect() };
+    let mut findings: Vec<_> = if options.is_quiet { series.alarms().collect() } else { series.findings().collect() };
     findings.sort_by_key(|finding| finding.precedence());
     for finding in findings {
         write_message(out, finding)?;
@@ -196,7 +195,7 @@ fn write_steps(
 fn write_uncounted(out: &mut dyn TextWriter, listed: &[Series], options: AuditTextOptions) -> io::Result<()> {
     let shown = if options.is_brief(out) { MAX_UNCOUNTED } else { listed.len() };
     for series in listed.iter().take(shown) {
-        let error = series.findings.iter().find(|finding| finding.severity == Severity::Error);
+        let error = series.findings().find(|finding| finding.severity == Severity::Error);
         let detail = match (error, series.newest()) {
             (Some(error), _) => format!("; {}", escaped_message(&error.message)),
             (None, Some(newest)) => format!("; the newest archive is {}", escaped(newest.path.as_bytes())),

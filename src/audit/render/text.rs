@@ -120,7 +120,7 @@ pub fn write_audit_with(
 /// Returns the name and the main problem of the only series of an audit, if it is not ready.
 fn only_failed_series(audit: &Audit) -> Option<(&str, &str)> {
     let [series] = audit.series.counted() else { return None };
-    let cause = series.findings.iter().min_by_key(|finding| finding.precedence())?;
+    let cause = series.findings().min_by_key(|finding| finding.precedence())?;
     (series.verdict == audit.verdict && series.verdict != Readiness::Ready).then_some((&series.name, &cause.message))
 }
 
@@ -301,7 +301,7 @@ fn problems(audit: &Audit) -> String {
             more => text += &format!("; {}: {} and {more} more", word(verdict), names.join(", ")),
         }
     }
-    let of_series = all_series.iter().flat_map(|series| &series.findings);
+    let of_series = all_series.iter().flat_map(|series| series.findings());
     let findings = audit.sets.iter().flat_map(|set| &set.findings).chain(of_series);
     let unnamed = all_series.iter().flat_map(|series| series.losses.iter().skip(crate::losses::MAX_NAMED));
     match findings.filter(|finding| warns_of_loss(finding)).count() + unnamed.filter(|loss| !loss.is_severe).count() {

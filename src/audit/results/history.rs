@@ -9,10 +9,10 @@ use std::io;
 
 use jiff::Timestamp;
 use serde::{Deserialize, Serialize};
-use veritar_backup::Readers;
 use veritar_history::cluster::AuditedArchive as _;
 use veritar_history::document::{ArchiveRecord, Overall};
 use veritar_history::{Census, ItemKind};
+use veritar_io::store::Readers;
 
 use super::storage::ResultStorage;
 

@@ -40,20 +40,21 @@ impl Results {
         current.retain(|_, pause| pause.printed == 0 && now.duration_since(pause.last).abs() < INTERVAL * 2);
         for series in &mut audit.series.listed {
             // A pause is printed once, and not at all if the backup before it was already reported as too old.
-            for (position, start) in &series.pauses {
+            for entry in &mut series.entries {
+                let Some(start) = entry.pause_start else { continue };
                 let key = blake3::hash(format!("{} {}", series.name, start.as_second()).as_bytes()).to_string();
-                if known.contains_key(&key) && *series.findings[*position].code == code::AUDIT_MISSED {
-                    series.muted.insert(*position);
+                if known.contains_key(&key) && *entry.finding.code == code::AUDIT_MISSED {
+                    entry.is_muted = true;
                 }
                 current.insert(key, Reminder { printed: 0, last: now });
             }
-            for (position, description) in series.lasting_warnings() {
+            for (entry, description) in series.lasting_warnings() {
                 let key = blake3::hash(description.as_bytes()).to_string();
                 let mut reminder = known.get(&key).copied().unwrap_or_default();
                 if reminder.printed < FIRST_RUNS || now.duration_since(reminder.last).abs() >= INTERVAL {
                     reminder = Reminder { printed: reminder.printed.saturating_add(1), last: now };
                 } else {
-                    series.muted.insert(position);
+                    entry.is_muted = true;
                 }
                 current.insert(key, reminder);
             }

@@ -12,8 +12,8 @@ use std::time::{Duration, Instant};
 
 use rustix::fs::{Mode, OFlags};
 use tempfile::SpooledTempFile;
-use veritar_backup::{Files, PublishError, Readers, Target, is_partial_name};
 use veritar_core::escaped_path;
+use veritar_io::store::{Files, PublishError, Readers, Target, is_partial_name};
 use veritar_io::{ArchivePath, ReadAt};
 
 use crate::error::AuditError;

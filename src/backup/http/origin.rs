@@ -2,6 +2,10 @@
 
 use std::fmt;
 
+use veritar_io::http::Url;
+
+const INVALID_AUTHORITY: &str = "its host is not a name or address, or its port is not a number from 1 to 65535";
+
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(crate) struct Origin {
     /// Whether the scheme is `https` rather than `http`.
@@ -25,30 +29,19 @@ impl Origin {
             return Err("it contains a user or password");
         }
 
-        // An IPv6 address is written in brackets, because it contains colons.
-        let bracketed = authority.strip_prefix('[').and_then(|rest| rest.split_once(']'));
-        let (host, port) = match bracketed {
-            Some((host, "")) => (host, None),
-            Some((host, rest)) if rest.starts_with(':') => (host, rest.strip_prefix(':')),
-            Some(_) => return Err("only a port can follow the closing bracket"),
-            None => match authority.split_once(':') {
-                Some((host, port)) => (host, Some(port)),
-                None => (authority, None),
-            },
-        };
-
-        let punctuation: &[u8] = if bracketed.is_some() { b".-_:" } else { b".-_" };
-        let is_allowed = |byte: u8| byte.is_ascii_alphanumeric() || punctuation.contains(&byte);
-        if host.is_empty() || !host.bytes().all(is_allowed) {
-            return Err("its host is not a name or address");
+        // The parser would drop or reinterpret other characters.
+        if !authority.bytes().all(|byte| byte.is_ascii_alphanumeric() || b".-_:[]".contains(&byte)) {
+            return Err(INVALID_AUTHORITY);
         }
 
-        let port = match port {
-            Some(digits) => digits.parse().ok().filter(|port| *port > 0),
-            None => Some(default_port(is_https)),
+        let parsed = Url::parse(&format!("{}://{authority}", scheme(is_https))).map_err(|_| INVALID_AUTHORITY)?;
+        let port = parsed.port_or_known_default().filter(|port| *port > 0).ok_or(INVALID_AUTHORITY)?;
+        // The host names the series of a backup, so it keeps the user's spelling.
+        let host = match authority.strip_prefix('[') {
+            Some(address) => address.split(']').next(),
+            None => authority.split(':').next(),
         };
-        let port = port.ok_or("its port is not a number from 1 to 65535")?;
-        Ok((Self { is_https, host: host.to_owned(), port }, rest))
+        Ok((Self { is_https, host: host.unwrap_or_default().to_owned(), port }, rest))
     }
 
     /// Returns `HOST[:PORT]`, as used in the `Host` header.
@@ -58,13 +51,17 @@ impl Origin {
     }
 }
 
+fn scheme(is_https: bool) -> &'static str {
+    if is_https { "https" } else { "http" }
+}
+
 fn default_port(is_https: bool) -> u16 {
     if is_https { 443 } else { 80 }
 }
 
 impl fmt::Display for Origin {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(f, "{}://{}", if self.is_https { "https" } else { "http" }, self.authority())
+        write!(f, "{}://{}", scheme(self.is_https), self.authority())
     }
 }
 
@@ -76,6 +73,7 @@ mod tests {
     fn urls_are_split_and_displayed() {
         for (text, host, port, displayed, rest) in [
             ("https://a.example", "a.example", 443, "https://a.example", ""),
+            ("https://A.Example", "A.Example", 443, "https://A.Example", ""),
             ("http://a.example/b?c=d", "a.example", 80, "http://a.example", "/b?c=d"),
             ("http://a.example:443?c", "a.example", 443, "http://a.example:443", "?c"),
             ("https://10.0.0.1:443/", "10.0.0.1", 443, "https://10.0.0.1", "/"),

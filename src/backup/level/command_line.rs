@@ -53,7 +53,8 @@ impl CommandLine {
         Self(commands)
     }
 
-    /// Reads a script. Quotes are dropped, so that a script inside a script is read too.
+    /// Reads a script. Quotes are dropped, so that a script inside a script is read too. A shell's way of splitting
+    /// would hide the tar in `ssh HOST 'tar …'`, and so pass an increment as a full backup.
     pub(crate) fn of_script(script: &str) -> Self {
         let script = script.replace("\\\n", " ").replace(['\'', '"'], "");
         let words = |command: &str| command.split_whitespace().map(str::to_owned).collect();

@@ -13,6 +13,7 @@ use crate::context::BackupContext;
 use crate::error::BackupError;
 use crate::jobs::{join_job, presence_on_disk, warn_about_changing_paths};
 use crate::product::Inspection;
+use crate::publish::archive_in;
 use crate::publish::{Pruner, Retention, StoredFileState, TargetDirectory};
 use crate::secret_change::{BackupSecrets, EarlierArchives, Opening, compare_secrets};
 use crate::series::{self, JoinedSeries};
@@ -183,7 +184,7 @@ pub(super) fn read_again(
 ) -> Option<Verification> {
     let name = &receipt.archive;
     let backup = Some(BackupSurvey { paths_since: Some(start_on_disk(receipt)), ..BackupSurvey::default() });
-    let archive = options.target.archive(name)?;
+    let archive = archive_in(&options.target, name)?;
     let survey = SurveyRequest { backup, ..SurveyRequest::default() };
     let request = Request { named_paths: named_paths.to_vec(), ..survey.into() };
     context.notify(&format!("reading {} to compare its contents", escaped_short(name.as_bytes())));
@@ -242,7 +243,7 @@ impl EarlierArchives for StoredArchives<'_> {
         if let Some(opening) = self.secrets.compare_with(receipt) {
             return opening;
         }
-        match self.options.target.archive(&receipt.archive) {
+        match archive_in(&self.options.target, &receipt.archive) {
             Some(archive) if self.pruner.is_present(receipt) => self.secrets.try_on(archive, &self.options.verify.read),
             _ => Opening::Missing,
         }

@@ -1,23 +1,19 @@
-//! Implements [`Files`] and publishing for a directory on a disk. An archive is written to a hidden file, which is
-//! renamed once everything else has succeeded.
+//! Publishes archives on a disk. An archive is written to a hidden file, which is renamed once everything else has
+//! succeeded.
 //!
 //! *Publishing* gives an archive its final name, and writes its receipt.
 
 use std::fs::File;
-use std::io::{self, Read, Seek as _};
-use std::path::{Path, PathBuf};
+use std::io::{self, Seek as _};
+use std::path::PathBuf;
 use std::sync::Arc;
 
-use rustix::fs::{AtFlags, Mode};
 use veritar_history::document::Receipt;
 use veritar_io::platform;
-use veritar_io::{ReadAt, SizedFile};
+use veritar_io::store::{Dir, Files as _, PartialFile, create_partial, partial_name};
 use veritar_verify::HashAlgorithms;
 
-use super::dir::{self, Dir};
-use super::files::{FileState, Files, WriteContent};
-use super::partial::{PartialFile, create_partial, partial_name};
-use super::receipt_cache::ReceiptCache;
+use super::storage::Storage;
 use super::writeback::Writeback;
 use super::writer::Output;
 use super::{
@@ -25,140 +21,57 @@ use super::{
     Unpublished, WrittenArchive, check_receipt, compare_read_back, keep_report, names,
 };
 
-impl Files for Dir {
-    fn path(&self) -> &Path {
-        &self.path
-    }
-
-    fn receipts(&self) -> &ReceiptCache {
-        &self.receipts
-    }
-
-    fn names(&self) -> Result<Vec<String>, PublishError> {
-        let list = || -> io::Result<Vec<String>> {
-            let mut names = Vec::new();
-            for entry in rustix::fs::Dir::read_from(&self.file)? {
-                names.extend(entry?.file_name().to_str().map(str::to_owned));
-            }
-            names.sort_unstable();
-            Ok(names)
-        };
-        list().map_err(PublishError::io("list directory", self.path.clone()))
-    }
-
-    fn state(&self, name: &str) -> io::Result<FileState> {
-        Ok(match self.stat(name)? {
-            None => FileState::Missing,
-            Some(stat) if dir::is_regular_file(&stat) => FileState::File(dir::size(&stat)),
-            Some(_) => FileState::Other,
-        })
-    }
-
-    fn read(&self, name: &str, limit: u64) -> io::Result<Vec<u8>> {
-        let mut bytes = Vec::new();
-        self.open_file(name)?.take(limit).read_to_end(&mut bytes)?;
-        Ok(bytes)
-    }
-
-    fn read_at(&self, name: &str) -> io::Result<Box<dyn ReadAt>> {
-        Ok(Box::new(SizedFile::new(self.open_file(name)?)?))
-    }
-
-    fn read_from_storage(&self, name: &str) -> io::Result<Box<dyn Read + Send>> {
-        let file = self.open_file(name)?;
-        // This asks the kernel to drop the cached pages. It is only advice, and some file systems ignore it.
-        let _ = platform::drop_cached_pages(&file);
-        Ok(Box::new(file))
-    }
-
-    fn free_bytes(&self) -> io::Result<Option<u64>> {
-        let stat = rustix::fs::fstatvfs(&self.file)?;
-        // Some file systems have no size, and report zero blocks.
-        if stat.f_blocks == 0 {
-            return Ok(None);
+/// Starts writing the archive `name` to `dir`, which is the directory of `storage`.
+pub(super) fn create_archive(
+    storage: &Storage,
+    dir: &Arc<Dir>,
+    name: &str,
+    expected_bytes: Option<u64>,
+    hashes: HashAlgorithms,
+) -> Result<(PendingArchive, ArchiveWriter), PublishError> {
+    for file in [name, &names::receipt(name)] {
+        if dir.exists(file)? {
+            return Err(PublishError::Exists { path: dir.path_of(file) });
         }
-        Ok(Some(stat.f_bavail.saturating_mul(stat.f_frsize)))
     }
 
-    fn write_large(&self, name: &str, write: WriteContent<'_>) -> Result<(), PublishError> {
-        PartialFile::write_with(self, name, write)?.publish()?;
-        self.sync()
+    let required = expected_bytes.unwrap_or(0).saturating_add(RESERVE_BYTES);
+    let free = dir.free_bytes().map_err(PublishError::io("get the free space of", dir.path().to_owned()))?;
+    if let Some(free) = free
+        && free < required
+    {
+        return Err(PublishError::NoSpace { folder: dir.path().to_owned(), free, required });
     }
 
-    fn write_new(&self, name: &str, bytes: &[u8]) -> Result<(), PublishError> {
-        PartialFile::write(self, name, bytes)?.publish()?;
-        self.sync()
-    }
+    let (partial, file) = create_partial(dir, name)?;
+    let output = file.try_clone();
+    let locked = file.try_lock();
+    // The two results are checked only after `archive` exists, so that an error drops it and removes the file.
+    let mut archive = HiddenArchive {
+        storage: storage.clone(),
+        dir: Arc::clone(dir),
+        name: name.to_owned(),
+        partial,
+        file: Some(file),
+    };
+    let output = output.map_err(PublishError::io("open", archive.partial_path()))?;
+    locked.map_err(|error| PublishError::io("lock", archive.partial_path())(error.into()))?;
 
-    fn write(&self, name: &str, bytes: &[u8]) -> Result<(), PublishError> {
-        let write = || -> io::Result<()> {
-            let file = PartialFile::write(self, name, bytes).map_err(PublishError::into_source)?;
-            Ok(rustix::fs::renameat(&self.file, &*file.partial, &self.file, name)?)
-        };
-        write().map_err(PublishError::io("write", self.path_of(name)))?;
-        self.sync()
-    }
+    // This rename only tests that the file system can rename without overwriting, so that the problem does not
+    // first appear at the end of a long run.
+    let renamed = partial_name(name);
+    archive.dir.rename_new(&archive.partial, &renamed)?;
+    archive.partial = renamed;
 
-    fn remove(&self, name: &str) -> io::Result<()> {
-        Ok(rustix::fs::unlinkat(&self.file, name, AtFlags::empty())?)
-    }
-
-    /// A failed fsync is never retried. The kernel may have dropped the unwritten pages, so a second call would succeed
-    /// although the data is lost.
-    fn sync(&self) -> Result<(), PublishError> {
-        if !self.is_synced {
-            return Ok(());
-        }
-        self.file.sync_all().map_err(PublishError::io("fsync directory", self.path.clone()))
-    }
-
-    fn is_writable_by_all(&self) -> io::Result<bool> {
-        Ok(Mode::from_raw_mode(rustix::fs::fstat(&self.file)?.st_mode).contains(Mode::WOTH))
-    }
-
-    fn create_archive(
-        self: Arc<Self>,
-        name: &str,
-        expected_bytes: Option<u64>,
-        hashes: HashAlgorithms,
-    ) -> Result<(PendingArchive, ArchiveWriter), PublishError> {
-        for file in [name, &names::receipt(name)] {
-            if self.exists(file)? {
-                return Err(PublishError::Exists { path: self.path_of(file) });
-            }
-        }
-
-        let required = expected_bytes.unwrap_or(0).saturating_add(RESERVE_BYTES);
-        let free = self.free_bytes().map_err(PublishError::io("get the free space of", self.path().to_owned()))?;
-        if let Some(free) = free
-            && free < required
-        {
-            return Err(PublishError::NoSpace { folder: self.path().to_owned(), free, required });
-        }
-
-        let (partial, file) = create_partial(&self, name)?;
-        let output = file.try_clone();
-        let locked = file.try_lock();
-        // The two results are checked only after `archive` exists, so that an error drops it and removes the file.
-        let mut archive = HiddenArchive { dir: self, name: name.to_owned(), partial, file: Some(file) };
-        let output = output.map_err(PublishError::io("open", archive.partial_path()))?;
-        locked.map_err(|error| PublishError::io("lock", archive.partial_path())(error.into()))?;
-
-        // This rename only tests that the file system can rename without overwriting, so that the problem does not
-        // first appear at the end of a long run.
-        let renamed = partial_name(name);
-        archive.dir.rename_new(&archive.partial, &renamed)?;
-        archive.partial = renamed;
-
-        let path = archive.partial_path();
-        let output = Output::File { writeback: Writeback::new(&output), file: output };
-        Ok((Box::new(archive), ArchiveWriter::new(output, path, hashes)))
-    }
+    let path = archive.partial_path();
+    let output = Output::File { writeback: Writeback::new(&output), file: output };
+    Ok((Box::new(archive), ArchiveWriter::new(output, path, hashes)))
 }
 
 /// The hidden file of an archive. Dropping this removes it.
 #[derive(Debug)]
 struct HiddenArchive {
+    storage: Storage,
     dir: Arc<Dir>,
     name: String,
     /// The name of the hidden file.
@@ -202,7 +115,7 @@ impl HiddenArchive {
         if length != written.bytes() {
             return self.rejected(&format!("{} bytes were written, but the file has {length}", written.bytes()));
         }
-        check_receipt(&**dir, &self.name, receipt, written)
+        check_receipt(&self.storage, &self.name, receipt, written)
     }
 
     /// Reads the file back from the disk and compares it.
@@ -270,7 +183,7 @@ impl Unpublished for HiddenArchive {
         }
 
         self.file = None;
-        Ok(written.published(&*dir, &self.name))
+        Ok(written.published(&self.storage, &self.name))
     }
 
     fn keep_failed(mut self: Box<Self>, report: &[u8]) -> Result<Option<PathBuf>, PublishError> {
@@ -306,7 +219,7 @@ impl Unpublished for HiddenArchive {
 
     fn keep_report(mut self: Box<Self>, report: &[u8]) -> Result<PathBuf, PublishError> {
         self.remove()?;
-        keep_report(&*self.dir, &self.name, report)
+        keep_report(&self.storage, &self.name, report)
     }
 
     fn discard(mut self: Box<Self>) -> Result<(), PublishError> {

@@ -8,9 +8,9 @@ use std::path::Path;
 
 use veritar_history::document::{Receipt, SeriesId};
 
-use super::files::Files;
 use super::receipts::{self, ArchiveState, StoredReceipts, archive_state};
 use super::retention::{Expired, delete, deletion_warning};
+use super::storage::Storage;
 use super::{PublishError, Target, TargetDirectory, names};
 
 /// Returns the failed archives that [`TargetDirectory::delete_expired_failed`] would delete. Takes no lock.
@@ -18,22 +18,22 @@ use super::{PublishError, Target, TargetDirectory, names};
 /// # Errors
 /// Fails if the directory cannot be opened.
 pub fn expired_failed(target: &Target, max_count: NonZeroUsize, series: &SeriesId) -> Result<Expired, PublishError> {
-    Ok(expire(&*target.files()?, max_count, series, None, |_| Ok(())))
+    Ok(expire(&Storage::open(target)?, max_count, series, None, |_| Ok(())))
 }
 
 impl TargetDirectory {
     /// Returns the highest sequence number in the readable failure reports of `series`, or 0 if there are none.
     pub(crate) fn last_failed_sequence(&self, series: &SeriesId) -> u64 {
-        let runs = failed_runs(&*self.files, series).unwrap_or_default();
+        let runs = failed_runs(&self.files, series).unwrap_or_default();
         runs.iter().map(|run| run.receipt.sequence).max().unwrap_or(0)
     }
 
     /// Deletes all but the newest `max_count` failed archives of `series`. `current` is the file that this run left,
     /// which always counts as the newest.
     pub fn delete_expired_failed(&self, max_count: NonZeroUsize, series: &SeriesId, current: Option<&Path>) -> Expired {
-        expire(&*self.files, max_count, series, current, |run| {
+        expire(&self.files, max_count, series, current, |run| {
             let contents: &[&str] = if run.state == ArchiveState::Present { &[&run.archive] } else { &[] };
-            delete(&*self.files, contents, &run.report)
+            delete(&self.files, contents, &run.report)
         })
     }
 }
@@ -60,7 +60,7 @@ struct RunOrder {
 
 /// Calls `delete` for all but the newest `max_count` failed runs of `series`.
 fn expire(
-    files: &dyn Files,
+    files: &Storage,
     max_count: NonZeroUsize,
     series: &SeriesId,
     current: Option<&Path>,
@@ -100,7 +100,7 @@ fn expire(
 }
 
 /// Returns the failed runs of `series`, except for those that the user has put a hold on.
-fn failed_runs(files: &dyn Files, series: &SeriesId) -> Result<Vec<FailedRun>, PublishError> {
+fn failed_runs(files: &Storage, series: &SeriesId) -> Result<Vec<FailedRun>, PublishError> {
     // The name is empty if the run failed before its series was known.
     if series.name.is_empty() {
         return Ok(Vec::new());

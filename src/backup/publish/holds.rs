@@ -12,8 +12,8 @@ use std::io::ErrorKind;
 
 use veritar_core::decode_text;
 
-use super::files::Files;
 use super::receipts::{StoredReceipts, read_file};
+use super::storage::Storage;
 use super::{PublishError, Target, TargetDirectory, names};
 
 impl StoredReceipts {
@@ -29,7 +29,7 @@ impl TargetDirectory {
     /// # Errors
     /// Fails if the directory cannot be written.
     pub fn write_hold(&self, archive: &str, reason: &str) -> Result<(), PublishError> {
-        write_hold(&*self.files, archive, reason)
+        write_hold(&self.files, archive, reason)
     }
 
     /// Removes the hold file of an archive, if there is one.
@@ -50,19 +50,19 @@ impl TargetDirectory {
 /// # Errors
 /// Fails if the directory cannot be read.
 pub fn held_archives(target: &Target) -> Result<BTreeMap<String, String>, PublishError> {
-    let files = target.files()?;
-    let history = StoredReceipts::of(&*files)?;
+    let files = Storage::open(target)?;
+    let history = StoredReceipts::of(&files)?;
     let mut held = history.decisions.held.clone();
     for name in &history.names {
         let Some(archive) = names::held_archive_of(name) else { continue };
-        let reason = read_file(&*files, name).ok().flatten().unwrap_or_default();
+        let reason = read_file(&files, name).ok().flatten().unwrap_or_default();
         held.insert(archive.to_owned(), String::from_utf8_lossy(&decode_text(&reason)).trim().to_owned());
     }
     Ok(held)
 }
 
 /// Returns whether an archive has a hold file now. Unlike [`Files::exists`], this does not rely on an earlier listing.
-pub(super) fn has_hold_file(files: &dyn Files, archive: &str) -> Result<bool, PublishError> {
+pub(super) fn has_hold_file(files: &Storage, archive: &str) -> Result<bool, PublishError> {
     let name = names::hold(archive);
     match files.read(&name, 1) {
         Ok(_) => Ok(true),
@@ -73,7 +73,7 @@ pub(super) fn has_hold_file(files: &dyn Files, archive: &str) -> Result<bool, Pu
 }
 
 /// Writes a hold file for each hold that an earlier release recorded only in the series decisions.
-pub(super) fn add_missing_files(files: &dyn Files, history: &StoredReceipts) {
+pub(super) fn add_missing_files(files: &Storage, history: &StoredReceipts) {
     for (archive, reason) in &history.decisions.held {
         if history.has_file(archive) && !history.has_file(&names::hold(archive)) {
             // If this fails, the decisions still protect the archive, and the next run tries again.
@@ -82,6 +82,6 @@ pub(super) fn add_missing_files(files: &dyn Files, history: &StoredReceipts) {
     }
 }
 
-fn write_hold(files: &dyn Files, archive: &str, reason: &str) -> Result<(), PublishError> {
+fn write_hold(files: &Storage, archive: &str, reason: &str) -> Result<(), PublishError> {
     files.write(&names::hold(archive), format!("{reason}\n").as_bytes())
 }

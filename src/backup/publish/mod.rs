@@ -20,12 +20,9 @@
 //! An *object lock* makes an object store refuse to delete an object until a given time.
 
 mod writeback;
-mod dir;
+mod storage;
 mod disk;
-mod files;
 mod objects;
-mod partial;
-mod lock;
 mod mount;
 mod names;
 mod keep;
@@ -44,41 +41,37 @@ mod parity;
 mod path_record;
 mod run_marker;
 mod job_policy;
-mod error;
 mod writer;
 
 pub use deletion_plan::{Inventory, StoredArchive, StoredFileState, plan_deletions};
-pub use error::PublishError;
 pub use failed::expired_failed;
-pub use files::Files;
 pub use holds::held_archives;
 pub use job_policy::JobSelection;
 pub use keep::{KeepReason, Retention};
 pub use mount::check_mounted;
 pub(crate) use mount::decode_mount_path;
-pub(crate) use partial::Leftover;
-pub use partial::is_partial_name;
 pub(crate) use path_record::{PathRecord, RecordedPath};
 pub use receipts::StoredReceipts;
 pub(crate) use receipts::{ArchiveState, survey};
 pub use retention::{Expired, Pruner};
+pub(crate) use storage::archive_in;
+pub(crate) use veritar_io::store::Leftover;
+pub use veritar_io::store::{PublishError, Target};
 pub use writer::{ArchiveWriter, WrittenArchive};
 
-use std::ffi::OsString;
 use std::fmt::Debug;
 use std::fs::File;
 use std::io::{self, Read};
 use std::path::{Path, PathBuf};
-use std::sync::Arc;
 
 use jiff::Timestamp;
 use veritar_core::hex;
 use veritar_history::document::{ArchiveDecisions, Receipt, SeriesDecisions, SeriesId};
-use veritar_io::{ChunkStream as _, ObjectLock, ObjectUrl, ReaderStream};
-use veritar_verify::{Archive, DigestHasher, Digests, HashAlgorithms};
+use veritar_io::store::{Dir, ObjectDirectory, remove_leftovers};
+use veritar_io::{ChunkStream as _, ObjectLock, ReaderStream};
+use veritar_verify::{DigestHasher, Digests, HashAlgorithms};
 
-use dir::Dir;
-use objects::ObjectDirectory;
+use storage::{Directory, Storage};
 
 /// The space that must remain free after an archive is written, for its receipt and for other programs.
 pub const RESERVE_BYTES: u64 = 8 << 20;
@@ -86,97 +79,11 @@ pub const RESERVE_BYTES: u64 = 8 << 20;
 /// The maximum number of failed archives with the same name.
 const MAX_FAILED_ARCHIVES: u32 = 1000;
 
-/// The place that archives are written to.
-#[derive(Debug, Clone, PartialEq, Eq)]
-pub enum Target {
-    /// An existing directory in the file system.
-    Directory(PathBuf),
-    /// A prefix in an object store, such as `s3://bucket/backups/`. It does not need to contain any objects yet.
-    Objects(ObjectUrl),
-}
-
-impl Target {
-    /// Parses a path or URL.
-    ///
-    /// # Errors
-    /// Fails if the URL is invalid, or this build does not support object stores.
-    pub fn parse(text: OsString) -> Result<Self, String> {
-        match text.to_str().and_then(ObjectUrl::parse_folder) {
-            Some(url) => Ok(Self::Objects(url?)),
-            None => Ok(Self::Directory(text.into())),
-        }
-    }
-
-    /// Returns the path or the URL, for messages.
-    pub fn path(&self) -> PathBuf {
-        match self {
-            Self::Directory(path) => path.clone(),
-            Self::Objects(url) => url.to_string().into(),
-        }
-    }
-
-    /// Returns the directory, or `None` if the target is an object store.
-    pub fn directory(&self) -> Option<&Path> {
-        if let Self::Directory(path) = self { Some(path) } else { None }
-    }
-
-    /// Returns the archive called `name` in this target, or `None` if the name cannot be part of a URL.
-    pub fn archive(&self, name: &str) -> Option<Archive> {
-        match self {
-            Self::Directory(path) => Some(Archive::at(&path.join(name))),
-            Self::Objects(url) => url.folder().with_file_name(name).as_ref().map(Archive::at_url),
-        }
-    }
-
-    /// Checks that the target supports this object lock. A directory on a disk ignores object locks, and always passes.
-    ///
-    /// # Errors
-    /// Fails if the bucket does not support object locks, or the store does not answer.
-    pub fn check_object_lock(&self, lock: ObjectLock) -> Result<(), PublishError> {
-        let Self::Objects(url) = self else { return Ok(()) };
-        url.check_accepts_lock(lock).map_err(PublishError::io("use an object lock in", self.path()))
-    }
-
-    /// Opens the target without locking it.
-    fn files(&self) -> Result<Box<dyn Files>, PublishError> {
-        Ok(match self {
-            Self::Directory(path) => Box::new(Dir::open(path)?),
-            Self::Objects(url) => Box::new(ObjectDirectory::open(url)?),
-        })
-    }
-
-    /// Opens the target for storing results. The files are not synced, because a result that a crash destroys can be
-    /// computed again.
-    pub fn result_files(&self, readers: Readers) -> Result<Box<dyn Files>, PublishError> {
-        Ok(match self {
-            Self::Directory(path) => {
-                Box::new(Dir { is_shared: readers == Readers::Everyone, is_synced: false, ..Dir::open(path)? })
-            }
-            Self::Objects(url) => Box::new(ObjectDirectory::new(url)),
-        })
-    }
-}
-
-/// Who may read new files on a disk.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub enum Readers {
-    /// Only the user who writes them.
-    Owner,
-    /// All users, unless the umask forbids it.
-    Everyone,
-}
-
-impl From<&Path> for Target {
-    fn from(path: &Path) -> Self {
-        Self::Directory(path.to_owned())
-    }
-}
-
 /// A target that is open for writing archives. On a disk, the directory stays locked as long as this value, a clone of
 /// it or a [`PendingArchive`] exists.
 #[derive(Debug, Clone)]
 pub struct TargetDirectory {
-    files: Arc<dyn Files>,
+    files: Storage,
     leftovers: Vec<Leftover>,
 }
 
@@ -190,7 +97,7 @@ impl TargetDirectory {
             Target::Directory(path) => Self::lock(path),
             Target::Objects(url) => {
                 let files = ObjectDirectory::new(url);
-                Ok(Self { leftovers: files.remove_leftovers()?, files: Arc::new(files) })
+                Ok(Self { leftovers: objects::remove_leftovers(&files)?, files: Storage::new(files) })
             }
         }
     }
@@ -201,7 +108,7 @@ impl TargetDirectory {
     /// Fails if the path is not a directory, is not writable, is locked by another run, or does not support fsync.
     pub fn lock(path: &Path) -> Result<Self, PublishError> {
         let dir = Dir::lock(path)?;
-        Ok(Self { leftovers: partial::remove_leftovers(&dir)?, files: Arc::new(dir) })
+        Ok(Self { leftovers: remove_leftovers(&dir)?, files: Storage::new(dir) })
     }
 
     /// Returns the partial files of other runs that were found when the target was opened.
@@ -227,12 +134,15 @@ impl TargetDirectory {
         hashes: HashAlgorithms,
     ) -> Result<(PendingArchive, ArchiveWriter), PublishError> {
         names::check(name)?;
-        Arc::clone(&self.files).create_archive(name, expected_bytes, hashes)
+        match &self.files.directory {
+            Directory::Disk(dir) => disk::create_archive(&self.files, dir, name, expected_bytes, hashes),
+            Directory::Objects(prefix) => objects::create_archive(&self.files, prefix, name, expected_bytes, hashes),
+        }
     }
 
     /// Reads the complete receipt of an archive, including the details that [`StoredReceipts`] leaves out.
     pub(crate) fn full_receipt(&self, archive: &str) -> Option<Receipt> {
-        self.files.receipts().complete(&*self.files, archive)
+        self.files.receipts().complete(&self.files, archive)
     }
 
     /// Returns the error that has kept this run from a receipt, if there was one.
@@ -273,7 +183,7 @@ impl TargetDirectory {
         candidates.dedup();
         for name in candidates.iter().filter(|name| self.files.exists(name).unwrap_or(false)) {
             // An earlier version may have stored the report of another backup under any of these names.
-            let is_own = match receipts::read(&*self.files, name, "") {
+            let is_own = match receipts::read(&self.files, name, "") {
                 Ok(refused) => names::refused(&refused) == report,
                 Err(_) => *name == report,
             };
@@ -288,7 +198,7 @@ impl TargetDirectory {
     /// # Errors
     /// Fails if the directory cannot be read.
     pub fn next_sequence(&self, series: &SeriesId) -> Result<u64, PublishError> {
-        Ok(StoredReceipts::of(&*self.files)?.next_sequence(&series.name))
+        Ok(StoredReceipts::of(&self.files)?.next_sequence(&series.name))
     }
 }
 
@@ -391,7 +301,7 @@ pub fn write_refusal_report(mut receipt: Receipt, target: &Target, required_moun
         target.directory().is_none_or(|path| check_mounted(path, Path::new("/etc/fstab"), required_mount).is_ok());
     receipt.archive = String::new();
     // Errors are ignored here, because the caller already reports why the run was refused.
-    if is_mounted && let Ok(files) = target.files() {
+    if is_mounted && let Ok(files) = Storage::open(target) {
         let name = names::refused(&receipt);
         // An empty file usually fits on a full disk, and still shows that a run has failed.
         if files.write(&name, &receipt.to_json()).is_err() {
@@ -401,7 +311,7 @@ pub fn write_refusal_report(mut receipt: Receipt, target: &Target, required_moun
 }
 
 /// Writes the report on a failed archive under the first free name, and returns its path.
-fn keep_report(files: &dyn Files, name: &str, report: &[u8]) -> Result<PathBuf, PublishError> {
+fn keep_report(files: &Storage, name: &str, report: &[u8]) -> Result<PathBuf, PublishError> {
     for number in 1..=MAX_FAILED_ARCHIVES {
         // If an earlier run has left `NAME.failed`, a new `NAME.failed.json` would seem to describe that archive. Its
         // number is therefore skipped.
@@ -419,7 +329,7 @@ fn keep_report(files: &dyn Files, name: &str, report: &[u8]) -> Result<PathBuf, 
 
 /// Checks that `receipt` describes what was written, and that its sequence number is new.
 fn check_receipt(
-    files: &dyn Files,
+    files: &Storage,
     name: &str,
     receipt: &[u8],
     written: &WrittenArchive,

@@ -7,9 +7,9 @@ use std::os::unix::ffi::OsStringExt as _;
 use std::path::{Path, PathBuf};
 
 use veritar_core::escaped_path;
+use veritar_io::store::Dir;
 
 use super::PublishError;
-use super::dir::Dir;
 
 /// The mounts that this process sees.
 const MOUNTS: &str = "/proc/self/mountinfo";

@@ -1,12 +1,8 @@
-//! Builds and recognises the file names in the target directory: those of archives, receipts, failed archives, reports
-//! and partial files.
+//! Builds and recognises the file names in the target directory: those of archives, receipts, failed archives and
+//! reports.
 //!
 //! For an archive `NAME`, the receipt `NAME.manifest.json` describes its run. If the run fails, it leaves `NAME.failed`
-//! and the report `NAME.failed.json` instead. A *partial* file is still being written, and has a hidden name until it
-//! is complete.
-
-use std::collections::hash_map::RandomState;
-use std::hash::BuildHasher as _;
+//! and the report `NAME.failed.json` instead.
 
 use sha2::{Digest as _, Sha256};
 use veritar_core::base_name_str;
@@ -17,16 +13,9 @@ use super::PublishError;
 use crate::naming::command_series;
 use crate::naming::{hostname, readable, sanitize};
 
-/// The name of the directory's lock file.
-pub(super) const LOCK: &str = ".veritar.lock";
-
 const FAILED_SUFFIX: &str = ".failed";
 const REFUSED_PREFIX: &str = ".veritar-refused-";
 const RESERVATION_SUFFIX: &str = ".upload";
-
-/// In the name of a partial file, this precedes the host and the random digits.
-const PARTIAL_INFIX: &str = ".partial-";
-const PARTIAL_DIGITS: usize = 8;
 
 /// The maximum length of an archive name. It leaves room for the suffixes within the 255 bytes that most file systems
 /// allow.
@@ -167,27 +156,10 @@ pub(super) fn failed_of(report: &str) -> Option<(&str, u32)> {
     Some((archive, number))
 }
 
-/// Returns a new hidden name for a file that will later be renamed to `name`. `host` identifies the writing host with 8
-/// hexadecimal digits.
-pub(super) fn partial(name: &str, host: &str) -> String {
-    // Each `RandomState` has its own random keys.
-    let digits = RandomState::new().hash_one(name) & 0xffff_ffff;
-    format!(".{name}{PARTIAL_INFIX}{host}-{digits:08x}")
-}
-
-/// Returns the host in the name of a [`partial`] file, or `None` for any other name.
-pub(super) fn host_of_partial(name: &str) -> Option<&str> {
-    let is_hex = |digits: &str| {
-        digits.len() == PARTIAL_DIGITS && digits.bytes().all(|digit| matches!(digit, b'0'..=b'9' | b'a'..=b'f'))
-    };
-    let (name, digits) = name.strip_prefix('.')?.rsplit_once(PARTIAL_INFIX)?;
-    let (host, random) = digits.split_once('-')?;
-    let is_partial = !name.is_empty() && is_hex(host) && is_hex(random);
-    is_partial.then_some(host)
-}
-
 #[cfg(test)]
 mod tests {
+    use veritar_io::store::{is_partial_name, partial_name};
+
     use super::*;
 
     #[test]
@@ -198,8 +170,8 @@ mod tests {
             check(good).unwrap();
             assert_eq!(archive_of(&receipt(good)), Some(good));
             for name in [good, &receipt(good), &failed_report(good, 1000)] {
-                let partial = partial(name, "0123abcd");
-                assert_eq!((host_of_partial(&partial), partial.len() <= 255), (Some("0123abcd"), true), "{partial}");
+                let partial = partial_name(name);
+                assert!(is_partial_name(&partial) && partial.len() <= 255, "{partial}");
             }
             assert!(failed_report(good, u32::MAX).len() <= 255);
             for reserved in
@@ -213,18 +185,8 @@ mod tests {
             }
             assert_eq!(failed_of(&receipt(good)), None);
         }
-        for bad in ["", ".", "..", ".hidden", "a/b", "/a", "a\nb", "a\u{0}", &"x".repeat(201), LOCK] {
+        for bad in ["", ".", "..", ".hidden", "a/b", "/a", "a\nb", "a\u{0}", &"x".repeat(201), ".veritar.lock"] {
             assert!(check(bad).is_err(), "{bad}");
-        }
-        for other in [
-            ".a.partial-",
-            ".a.partial-01234567",
-            ".a.partial-01234567-0123456",
-            ".a.partial-0123456X-01234567",
-            "a.partial-01234567-01234567",
-            ".partial-01234567-01234567",
-        ] {
-            assert_eq!(host_of_partial(other), None, "{other}");
         }
         for other in [
             ".failed.json",
@@ -242,7 +204,6 @@ mod tests {
         ] {
             assert_eq!(failed_of(other), None, "{other}");
         }
-        assert_ne!(partial("a", "01234567"), partial("a", "01234567"));
         assert_eq!(archive_of(".manifest.json"), None);
     }
 }

@@ -25,7 +25,7 @@ impl TargetDirectory {
         threads: usize,
         stop: &AtomicBool,
     ) -> Result<(), PublishError> {
-        let files = &*self.files;
+        let files = &self.files;
         let names = [layout.volume_name(), layout.index_name()];
         let [volume_name, index_name] = &names;
         for name in &names {

@@ -13,7 +13,8 @@ use std::path::PathBuf;
 use veritar_core::hex;
 use veritar_verify::{DigestHasher, HashAlgorithms};
 
-use super::{Files, PublishError, Target};
+use super::storage::Storage;
+use super::{PublishError, Target};
 use crate::naming::{hostname, sanitize};
 
 /// The maximum number of bytes that are read from a record. Each crash adds at most one path of 4 KiB.
@@ -30,7 +31,7 @@ pub(crate) struct RecordedPath {
 /// The record of one backup name on this host.
 #[derive(Debug)]
 pub(crate) struct PathRecord {
-    files: Box<dyn Files>,
+    files: Storage,
     file_name: String,
     paths: Vec<RecordedPath>,
 }
@@ -38,7 +39,7 @@ pub(crate) struct PathRecord {
 impl PathRecord {
     /// Reads the record. If the file does not exist, the record is empty.
     pub(crate) fn read(target: &Target, backup_name: &str) -> Result<Self, PublishError> {
-        let files = target.files()?;
+        let files = Storage::open(target)?;
         let file_name = file_name(&hostname(), backup_name);
 
         let mut paths = Vec::new();

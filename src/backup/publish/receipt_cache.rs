@@ -6,8 +6,9 @@ use std::sync::{Mutex, MutexGuard, PoisonError};
 use jiff::Timestamp;
 use veritar_history::Baseline;
 use veritar_history::document::{MAX_RECEIPT_BYTES, Receipt};
+use veritar_io::store::FileState;
 
-use super::files::{FileState, Files};
+use super::storage::Storage;
 use super::{PublishError, names, receipts};
 
 /// The memory for the complete texts of the newest receipts. An older one is read again if its details are needed.
@@ -15,7 +16,7 @@ const MAX_TEXT_BYTES: usize = 32 << 20;
 
 /// The receipts that were read from one target, and the first error that leaves its content in doubt.
 #[derive(Debug, Default)]
-pub struct ReceiptCache(Mutex<State>);
+pub(super) struct ReceiptCache(Mutex<State>);
 
 #[derive(Debug, Default)]
 struct State {
@@ -29,7 +30,7 @@ struct State {
 
 impl ReceiptCache {
     /// Returns the receipt of `archive` without its details, or `None` if the file is no valid receipt.
-    pub(super) fn summary(&self, files: &dyn Files, archive: &str) -> std::io::Result<Option<Receipt>> {
+    pub(super) fn summary(&self, files: &Storage, archive: &str) -> std::io::Result<Option<Receipt>> {
         let mut state = self.state();
         if let Some((kind, message)) = state.failures.get(archive) {
             return Err(std::io::Error::new(*kind, message.clone()));
@@ -40,7 +41,7 @@ impl ReceiptCache {
     }
 
     /// Returns the complete receipt of an archive whose [summary](Self::summary) has been read.
-    pub(super) fn complete(&self, files: &dyn Files, archive: &str) -> Option<Receipt> {
+    pub(super) fn complete(&self, files: &Storage, archive: &str) -> Option<Receipt> {
         let mut state = self.state();
         let created = state.summaries.get(archive)?.1.as_ref()?.created;
         let receipt = match state.texts.get(&(created, archive.to_owned())) {
@@ -69,7 +70,7 @@ impl ReceiptCache {
 }
 
 impl State {
-    fn summary(&mut self, files: &dyn Files, archive: &str) -> std::io::Result<Option<Receipt>> {
+    fn summary(&mut self, files: &Storage, archive: &str) -> std::io::Result<Option<Receipt>> {
         let name = names::receipt(archive);
         let FileState::File(bytes @ ..=MAX_RECEIPT_BYTES) = files.state(&name)? else { return Ok(None) };
         if let Some((known_bytes, summary)) = self.summaries.get(archive)

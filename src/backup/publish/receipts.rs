@@ -9,8 +9,9 @@ use std::io;
 use jiff::Timestamp;
 use serde::de::DeserializeOwned;
 use veritar_history::document::{ArchiveDecisions, MAX_RECEIPT_BYTES, Receipt, SeriesDecisions, SeriesId, parse_json};
+use veritar_io::store::FileState;
 
-use super::files::{FileState, Files};
+use super::storage::Storage;
 use super::{PublishError, Target, names};
 
 /// Parses the receipt of `archive`. The error is the reason for [`PublishError::Rejected`].
@@ -30,7 +31,7 @@ pub(super) fn parse(archive: &str, json: &[u8]) -> Result<Receipt, String> {
 }
 
 /// Reads the decisions that the user has made with `veritar series`.
-pub(super) fn decisions(files: &dyn Files) -> Result<SeriesDecisions, PublishError> {
+pub(super) fn decisions(files: &Storage) -> Result<SeriesDecisions, PublishError> {
     let mut decisions: SeriesDecisions = read_decisions(files, SeriesDecisions::FILE)?;
     decisions.add_acceptances(read_decisions(files, SeriesDecisions::ACCEPTANCES_FILE)?);
     decisions.archives = read_decisions(files, ArchiveDecisions::FILE)?;
@@ -38,7 +39,7 @@ pub(super) fn decisions(files: &dyn Files) -> Result<SeriesDecisions, PublishErr
 }
 
 /// Parses one of the files with decisions. A missing file counts as empty.
-fn read_decisions<T: DeserializeOwned + Default>(files: &dyn Files, name: &str) -> Result<T, PublishError> {
+fn read_decisions<T: DeserializeOwned + Default>(files: &Storage, name: &str) -> Result<T, PublishError> {
     let Some(json) = read_file(files, name)? else { return Ok(T::default()) };
     parse_json(&json).map_err(|error| {
         let reason = format!("{error}; correct the file, or delete it if its settings are no longer needed");
@@ -70,10 +71,10 @@ impl StoredReceipts {
     /// # Errors
     /// Fails if the directory cannot be read.
     pub fn read(target: &Target) -> Result<Self, PublishError> {
-        Self::of(&*target.files()?)
+        Self::of(&Storage::open(target)?)
     }
 
-    pub(super) fn of(files: &dyn Files) -> Result<Self, PublishError> {
+    pub(super) fn of(files: &Storage) -> Result<Self, PublishError> {
         // The listing comes first, because an object store answers questions about single files from its last listing.
         let names = files.names()?;
         let (decisions, invalid_decisions) = match decisions(files) {
@@ -171,7 +172,7 @@ pub(crate) struct FoundReceipt {
 pub(crate) fn survey(
     target: &Target,
 ) -> Result<(Vec<FoundReceipt>, Result<SeriesDecisions, PublishError>), PublishError> {
-    let files = target.files()?;
+    let files = Storage::open(target)?;
     let mut found = Vec::new();
     for file in files.names()? {
         let (archive, is_failure) = if let Some((archive, _number)) = names::failed_of(&file) {
@@ -185,27 +186,27 @@ pub(crate) fn survey(
             continue;
         };
 
-        let receipt = read(&*files, &file, archive);
+        let receipt = read(&files, &file, archive);
         let archive = match &receipt {
-            Ok(receipt) if !is_failure => archive_state(&*files, archive, Some(receipt.bytes)),
+            Ok(receipt) if !is_failure => archive_state(&files, archive, Some(receipt.bytes)),
             _ => ArchiveState::Missing,
         };
         let parity = receipt.iter().flat_map(names::parity);
-        let missing_parity = parity.filter(|file| !is_file(&*files, file)).cloned().collect();
+        let missing_parity = parity.filter(|file| !is_file(&files, file)).cloned().collect();
         let is_empty_report = names::is_refused(&file) && matches!(files.state(&file), Ok(FileState::File(0)));
         found.push(FoundReceipt { file, is_failure, is_empty_report, archive, missing_parity, receipt });
     }
-    Ok((found, decisions(&*files)))
+    Ok((found, decisions(&files)))
 }
 
 /// Reads the receipt or report `file`, which must describe `archive`. The error is the reason why it cannot be used.
-pub(super) fn read(files: &dyn Files, file: &str, archive: &str) -> Result<Receipt, String> {
+pub(super) fn read(files: &Storage, file: &str, archive: &str) -> Result<Receipt, String> {
     let json = read_file(files, file).map_err(|error| error.to_string())?;
     parse(archive, &json.ok_or("not a regular file, or too large")?)
 }
 
 /// Reads a receipt or report. Returns `None` if it is not a regular file, or is too large.
-pub(super) fn read_file(files: &dyn Files, name: &str) -> Result<Option<Vec<u8>>, PublishError> {
+pub(super) fn read_file(files: &Storage, name: &str) -> Result<Option<Vec<u8>>, PublishError> {
     let read = || match files.state(name)? {
         FileState::File(bytes) if bytes <= MAX_RECEIPT_BYTES => files.read(name, MAX_RECEIPT_BYTES).map(Some),
         _ => Ok(None),
@@ -214,7 +215,7 @@ pub(super) fn read_file(files: &dyn Files, name: &str) -> Result<Option<Vec<u8>>
 }
 
 /// Returns whether a regular file has this name.
-pub(super) fn is_file(files: &dyn Files, name: &str) -> bool {
+pub(super) fn is_file(files: &Storage, name: &str) -> bool {
     matches!(files.state(name), Ok(FileState::File(_)))
 }
 
@@ -230,7 +231,7 @@ pub(crate) enum ArchiveState {
 }
 
 /// Compares an archive with the size in its receipt. If `bytes` is `None`, any size matches.
-pub(super) fn archive_state(files: &dyn Files, archive: &str, bytes: Option<u64>) -> ArchiveState {
+pub(super) fn archive_state(files: &Storage, archive: &str, bytes: Option<u64>) -> ArchiveState {
     match files.state(archive) {
         Ok(FileState::Missing) => ArchiveState::Missing,
         Ok(FileState::File(size)) if bytes.is_none_or(|bytes| size == bytes) => ArchiveState::Present,

@@ -10,10 +10,10 @@ use veritar_io::{ChunkStream as _, ReaderStream};
 use veritar_verify::{DigestHasher, HashAlgorithms};
 
 use super::deletion_plan::StoredFileState;
-use super::files::Files;
+use super::storage::Storage;
 
 /// Returns whether the archive is intact or damaged, or why that is unknown.
-pub(super) fn compare_with_receipt(files: &dyn Files, receipt: &Receipt, stop: &AtomicBool) -> StoredFileState {
+pub(super) fn compare_with_receipt(files: &Storage, receipt: &Receipt, stop: &AtomicBool) -> StoredFileState {
     let (algorithms, expected) = match (receipt.digests.get("sha256"), receipt.digests.get("blake3")) {
         (Some(digest), _) => (HashAlgorithms::SHA256, digest),
         (None, Some(digest)) => (HashAlgorithms { sha256: false, blake3: true }, digest),
@@ -27,12 +27,7 @@ pub(super) fn compare_with_receipt(files: &dyn Files, receipt: &Receipt, stop: &
     }
 }
 
-fn digest_of(
-    files: &dyn Files,
-    name: &str,
-    algorithms: HashAlgorithms,
-    stop: &AtomicBool,
-) -> io::Result<Option<String>> {
+fn digest_of(files: &Storage, name: &str, algorithms: HashAlgorithms, stop: &AtomicBool) -> io::Result<Option<String>> {
     let mut content = ReaderStream::new(files.read_from_storage(name)?);
     let mut hasher = DigestHasher::new(algorithms);
     while let Some(chunk) = content.next()? {
@@ -55,7 +50,7 @@ mod tests {
         let files = crate::TargetDirectory::lock(top.path()).unwrap().files;
         files.write_new("a.tar", b"content").unwrap();
         for is_stopped in [false, true] {
-            assert_eq!(digest_of(&*files, "a.tar", HashAlgorithms::SHA256, &is_stopped.into()).is_err(), is_stopped);
+            assert_eq!(digest_of(&files, "a.tar", HashAlgorithms::SHA256, &is_stopped.into()).is_err(), is_stopped);
         }
     }
 }

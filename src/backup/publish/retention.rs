@@ -17,10 +17,10 @@ use veritar_core::escaped_path;
 use veritar_history::document::{KeptArchive, Receipt, RunFinding, SeriesId};
 
 use super::deletion_plan::{DeletionPlan, Inventory, StoredArchive, StoredFileState, plan_at};
-use super::files::Files;
 use super::job_policy::JobSelection;
 use super::keep::{KeepReason, Retention};
 use super::receipts::{ArchiveState, StoredReceipts, archive_state, is_file};
+use super::storage::Storage;
 use super::{PublishError, Target, TargetDirectory, holds, names, recheck};
 
 /// The placeholder name of an archive that is not published yet. The real name is not used, because an existing archive
@@ -92,7 +92,7 @@ fn damage_warning(path: &Path) -> RunFinding {
 /// most once.
 #[derive(Debug)]
 pub struct Pruner {
-    files: Arc<dyn Files>,
+    files: Storage,
     policy: Retention,
     mode: Mode,
     /// The condition of each archive that this run has read or written, by name.
@@ -110,7 +110,7 @@ impl Pruner {
     /// Creates a pruner for a directory that this run has opened for writing. Setting `stop` interrupts the reading of
     /// archives.
     pub fn new(directory: &TargetDirectory, policy: Retention, stop: Arc<AtomicBool>) -> Self {
-        Self { files: Arc::clone(&directory.files), policy, mode: Mode::Delete, checked: BTreeMap::new(), stop }
+        Self { files: directory.files.clone(), policy, mode: Mode::Delete, checked: BTreeMap::new(), stop }
     }
 
     /// Creates a pruner that reports what it would delete, takes no lock and changes nothing.
@@ -118,7 +118,7 @@ impl Pruner {
     /// # Errors
     /// Fails if the directory cannot be opened.
     pub fn dry_run(target: &Target, policy: Retention, stop: Arc<AtomicBool>) -> Result<Self, PublishError> {
-        Ok(Self { files: target.files()?.into(), policy, mode: Mode::DryRun, checked: BTreeMap::new(), stop })
+        Ok(Self { files: Storage::open(target)?, policy, mode: Mode::DryRun, checked: BTreeMap::new(), stop })
     }
 
     /// Deletes the expired archives of `series`.
@@ -167,12 +167,12 @@ impl Pruner {
     /// Reads an archive and compares it with its receipt, unless this run has done so already.
     pub(crate) fn check(&mut self, receipt: &Receipt) -> &StoredFileState {
         let checked = self.checked.entry(receipt.archive.clone());
-        checked.or_insert_with(|| recheck::compare_with_receipt(&*self.files, receipt, &self.stop))
+        checked.or_insert_with(|| recheck::compare_with_receipt(&self.files, receipt, &self.stop))
     }
 
     /// Returns whether the archive of `receipt` exists with the right size.
     pub(crate) fn is_present(&self, receipt: &Receipt) -> bool {
-        archive_state(&*self.files, &receipt.archive, Some(receipt.bytes)) == ArchiveState::Present
+        archive_state(&self.files, &receipt.archive, Some(receipt.bytes)) == ArchiveState::Present
     }
 
     /// Reads the receipts in the directory.
@@ -180,7 +180,7 @@ impl Pruner {
     /// # Errors
     /// Fails if the directory cannot be read.
     pub fn history(&self) -> Result<StoredReceipts, PublishError> {
-        StoredReceipts::of(&*self.files)
+        StoredReceipts::of(&self.files)
     }
 
     /// Returns a warning for each archive that [`Self::check`] found damaged.
@@ -254,7 +254,7 @@ impl Pruner {
     /// archives can take hours, and neither an object store nor a user who copies a hold file waits for a lock.
     fn newly_held(&self, plan: &DeletionPlan<'_>) -> Result<Option<String>, PublishError> {
         for deletion in &plan.deletions {
-            if holds::has_hold_file(&*self.files, &deletion.receipt.archive)? {
+            if holds::has_hold_file(&self.files, &deletion.receipt.archive)? {
                 return Ok(Some(deletion.receipt.archive.clone()));
             }
         }
@@ -263,7 +263,7 @@ impl Pruner {
 
     /// Collects the facts about the directory, or returns the reason why they cannot be trusted.
     fn inventory(&self, mode: Mode) -> Result<Inventory, String> {
-        let files = &*self.files;
+        let files = &self.files;
         let is_writable_by_all = files.is_writable_by_all().map_err(PublishError::io("stat", files.path().to_owned()));
         if is_writable_by_all.map_err(|error| error.to_string())? {
             return Err(format!(
@@ -318,11 +318,11 @@ impl Pruner {
             if let Some(archive) = archive {
                 contents.push(archive);
             }
-            let parity_files = names::parity(receipt).filter(|file| is_file(&*self.files, file));
+            let parity_files = names::parity(receipt).filter(|file| is_file(&self.files, file));
             contents.extend(parity_files.map(String::as_str));
 
             let deleted = match mode {
-                Mode::Delete => delete(&*self.files, &contents, &names::receipt(&receipt.archive)),
+                Mode::Delete => delete(&self.files, &contents, &names::receipt(&receipt.archive)),
                 Mode::DryRun => Ok(()),
             };
             match deleted {
@@ -369,7 +369,7 @@ impl Pruner {
 
 /// Deletes the files of a backup, and then its receipt. In the other order, a crash could leave files that no later run
 /// deletes.
-pub(super) fn delete(files: &dyn Files, contents: &[&str], receipt: &str) -> Result<(), PublishError> {
+pub(super) fn delete(files: &Storage, contents: &[&str], receipt: &str) -> Result<(), PublishError> {
     for name in contents {
         debug!("{name}: deleting");
         files.remove(name).map_err(PublishError::io("delete", files.path_of(name)))?;
@@ -389,7 +389,7 @@ mod tests {
         let top = tempfile::tempdir().unwrap();
         let directory = TargetDirectory::open(&Target::Directory(top.path().to_owned())).unwrap();
         let pruner = Pruner::new(&directory, Retention::default(), Arc::default());
-        let (files, link) = (&*pruner.files, top.path().join("loop"));
+        let (files, link) = (&pruner.files, top.path().join("loop"));
         assert!(pruner.inventory(Mode::Delete).is_ok());
 
         std::os::unix::fs::symlink("loop", &link).unwrap();

@@ -9,8 +9,8 @@ use std::path::PathBuf;
 
 use veritar_verify::{DigestHasher, Digests, HashAlgorithms};
 
-use super::files::Files;
 use super::objects::{SharedUpload, lock};
+use super::storage::Storage;
 use super::writeback::Writeback;
 use super::{PublishError, PublishedArchive, names};
 
@@ -107,7 +107,7 @@ impl WrittenArchive {
         &self.start
     }
 
-    pub(super) fn published(&self, files: &dyn Files, name: &str) -> PublishedArchive {
+    pub(super) fn published(&self, files: &Storage, name: &str) -> PublishedArchive {
         let archive = files.path_of(name);
         let receipt = files.path_of(&names::receipt(name));
         PublishedArchive { archive, receipt, bytes: self.bytes, digests: self.digests }

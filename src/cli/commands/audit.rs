@@ -369,7 +369,7 @@ impl AuditReport<'_> {
                 let mut claim = Claim::default();
                 let series = self.audit.series.counted();
                 let findings = self.audit.sets.iter().flat_map(|set| &set.findings);
-                let findings = findings.chain(series.iter().flat_map(|series| &series.findings));
+                let findings = findings.chain(series.iter().flat_map(|series| series.findings()));
                 claim.add_findings(findings.map(|finding| (finding.code.id, finding.severity)));
                 // The other archives did not contribute to the verdict.
                 let selected = self.audit.sets.iter().flat_map(|set| &set.parts);

@@ -53,7 +53,9 @@ impl Baseline {
         }
         let displaced: Vec<Loss> = displaced(&losses, NEWEST_LOSSES).into_iter().cloned().collect();
         for loss in losses.iter_mut().filter(|loss| !loss.is_always_protected()) {
-            loss.is_protected &= displaced.iter().all(|other| other.last != loss.last);
+            if displaced.iter().any(|other| other.last == loss.last) {
+                loss.is_protected = false;
+            }
         }
 
         let protected: BTreeSet<(&String, &Sighting)> =

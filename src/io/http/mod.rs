@@ -6,7 +6,7 @@ mod error;
 pub(crate) mod tls;
 
 pub use error::{RequestError, RequestFailure, is_ca_certificate};
-pub use reqwest::Method;
+pub use reqwest::{Method, Url};
 pub use tls::Trust;
 
 use std::io::{self, Read};

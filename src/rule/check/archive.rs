@@ -1,17 +1,15 @@
 //! Reads the tables `[archive]` and `[severity]` of a rule file.
 //!
-//! `[archive]` holds requirements on the archive as a whole. Most are policies: keys such as `encryption`, whose value
-//! is a word that selects a severity. `[severity]` overrides the severity of individual finding codes.
+//! `[archive]` holds requirements on the archive as a whole. `[severity]` overrides the severity of individual
+//! finding codes.
 
 use veritar_core::code::{self, Code, Severity};
 use veritar_core::{DURATION_HELP, parse_duration};
 
 use super::Checker;
+use crate::policy_key::PolicyKey;
 use crate::set::{FindingOverrides, MaxAge, MinEntries};
 use crate::table::{Spanned, TableReader, WordOrTable};
-
-/// The words that a policy accepts, each with the severity that it selects. `None` switches the check off.
-type PolicyWords = &'static [(&'static str, Option<Severity>)];
 
 /// A limit in `[archive]`, such as `max-age`.
 struct ArchiveLimit<T> {
@@ -19,31 +17,6 @@ struct ArchiveLimit<T> {
     /// The captured group that holds the time of the backup. Only `max-age` can have one.
     time: Option<String>,
     overrides: FindingOverrides,
-}
-
-/// Returns the words that the policy `key` accepts.
-fn policy_words(key: &str) -> PolicyWords {
-    const ERROR: Option<Severity> = Some(Severity::Error);
-    const WARNING: Option<Severity> = Some(Severity::Warning);
-    match key {
-        "encryption" => &[("required", ERROR), ("recommended", WARNING), ("not-needed", None)],
-        "end-marker" => &[("required", ERROR), ("recommended", WARNING)],
-        "trailing-data" => &[("forbidden", ERROR), ("reported", None)],
-        "unique" => &[("true", ERROR), ("warn", WARNING), ("false", None)],
-        // The only remaining policy is `paths`.
-        _ => &[("safe", ERROR), ("warn", WARNING), ("any", None)],
-    }
-}
-
-/// Returns the policies that produce findings of `code`. If all of them are off, the code is never reported.
-fn policy_keys(code: &'static Code) -> &'static [&'static str] {
-    match code.id {
-        "rule/not-encrypted" => &["encryption"],
-        "rule/archive-form" => &["end-marker", "trailing-data"],
-        "entry/duplicate" => &["unique"],
-        "entry/unsafe-path" | "entry/written-outside" | "entry/link-outside" => &["paths"],
-        _ => &[],
-    }
 }
 
 /// Returns whether rules report findings of `code`. The other codes arise while the archive is read, before any rule
@@ -76,10 +49,10 @@ impl Checker<'_> {
                 self.problems.invalid_with_help(&id.span, message, help);
             }
 
-            let keys = policy_keys(code);
-            let is_off = !keys.is_empty() && keys.iter().all(|key| self.set.archive.policy(key).is_none());
+            let keys = PolicyKey::of_code(code);
+            let is_off = !keys.is_empty() && keys.iter().all(|key| self.set.archive.policy(*key).is_none());
             if is_off && !self.is_base_invalid {
-                let keys: Vec<String> = keys.iter().map(|key| format!("`archive.{key}`")).collect();
+                let keys: Vec<String> = keys.iter().map(|key| format!("`archive.{}`", key.name())).collect();
                 let message = format!("`{}` is never reported, because {} is off", code.id, keys.join(" or "));
                 self.problems.invalid(&id.span, message);
             }
@@ -103,7 +76,10 @@ impl Checker<'_> {
 
     /// Makes a missing end marker an error, as it is with `--rules none`. In a user's file, so is trailing data.
     pub(super) fn require_intact_end(&mut self) {
-        let keys: &[&str] = if self.has_built_in_id() { &["end-marker"] } else { &["end-marker", "trailing-data"] };
+        let mut keys = vec![PolicyKey::EndMarker];
+        if !self.has_built_in_id() {
+            keys.push(PolicyKey::TrailingData);
+        }
         for key in keys {
             let policy = FindingOverrides { severity: Some(Severity::Error), ..FindingOverrides::default() };
             self.set.archive.policies.insert(key, Some(policy));
@@ -135,16 +111,16 @@ impl Checker<'_> {
     }
 
     fn policies(&mut self, archive: &mut TableReader<'_>) {
-        for key in ["encryption", "end-marker", "trailing-data", "unique", "paths"] {
-            let Some((word, overrides)) = self.policy(archive, key) else { continue };
-            if let Some(severity) = self.word(&word, "policy", policy_words(key).iter().copied()) {
+        for key in PolicyKey::ALL {
+            let Some((word, overrides)) = self.policy(archive, key.name()) else { continue };
+            if let Some(severity) = self.word(&word, "policy", key.words().iter().copied()) {
                 let policy = severity.map(|severity| FindingOverrides { severity: Some(severity), ..overrides });
                 self.has_archive_rule |= policy.is_some();
                 self.set.archive.policies.insert(key, policy);
             }
             // An inherited `[severity]` setting would override the new policy, so it is removed. The file's own
             // `[severity]` table is read later, and is not affected.
-            self.set.severities.retain(|(code, _)| !policy_keys(code).contains(&key));
+            self.set.severities.retain(|(code, _)| !PolicyKey::of_code(code).contains(&key));
         }
     }
 

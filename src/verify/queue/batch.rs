@@ -56,27 +56,40 @@ impl BatchSize {
 pub struct HashedContent {
     /// The size of the content.
     pub bytes: u64,
-    /// If this is set, [`Digests::sha256_before_trailer`] is also computed. It omits this many bytes at the end.
-    pub trailer_bytes: Option<u64>,
+    pub(crate) extra: ExtraDigest,
+}
+
+/// A SHA-256 besides the digests that the options request. It becomes [`Digests::sha256_before_trailer`].
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(crate) enum ExtraDigest {
+    None,
+    WholeContent,
+    /// It omits this many bytes at the end, where the file stores its own digest.
+    BeforeTrailer(u64),
 }
 
 impl HashedContent {
     /// Describes content of `bytes` bytes that has no trailer.
     #[must_use]
     pub fn new(bytes: u64) -> Self {
-        Self { bytes, trailer_bytes: None }
+        Self { bytes, extra: ExtraDigest::None }
     }
 
     pub(super) fn hasher(self, hashes: HashAlgorithms) -> DigestHasher {
-        match self.trailer_bytes {
-            Some(trailer) => DigestHasher::with_prefix(hashes, self.bytes.saturating_sub(trailer)),
-            None => DigestHasher::new(hashes),
+        match self.extra {
+            ExtraDigest::None => DigestHasher::new(hashes),
+            ExtraDigest::WholeContent => DigestHasher::with_prefix(hashes, self.bytes),
+            ExtraDigest::BeforeTrailer(bytes) => DigestHasher::with_prefix(hashes, self.bytes.saturating_sub(bytes)),
         }
     }
 
     /// Whether the only SHA-256 that is needed is that of the whole content.
     fn needs_one_sha256(self, hashes: HashAlgorithms) -> bool {
-        self.trailer_bytes.map_or(hashes.sha256, |trailer| trailer == 0)
+        match self.extra {
+            ExtraDigest::None => hashes.sha256,
+            ExtraDigest::WholeContent => true,
+            ExtraDigest::BeforeTrailer(_) => false,
+        }
     }
 
     fn digests_with(self, sha256: [u8; 32], hashes: HashAlgorithms, pieces: &[Bytes]) -> Digests {
@@ -84,7 +97,7 @@ impl HashedContent {
         Digests {
             sha256: Some(sha256),
             blake3: if hashes.blake3 { Self::new(self.bytes).hash(only_blake3, pieces).blake3 } else { None },
-            sha256_before_trailer: self.trailer_bytes.and(Some(sha256)),
+            sha256_before_trailer: (self.extra == ExtraDigest::WholeContent).then_some(sha256),
         }
     }
 

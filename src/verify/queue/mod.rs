@@ -23,6 +23,7 @@ use crate::digest::{DigestHasher, Digests, HashAlgorithms};
 use batch::{Batch, BatchSize, FinishedBatch, Member, MemberDigests};
 use large_member::LargeMember;
 
+pub(crate) use batch::ExtraDigest;
 pub use batch::{HashedContent, Job, NoJob};
 
 /// The queue is full with more members than this. Each takes about 200 bytes.
@@ -391,7 +392,12 @@ mod tests {
             let front = DigestHasher::of(HashAlgorithms::SHA256, &whole[..length.saturating_sub(without)]).sha256;
             for workers in [None, WorkerPool::new(2)] {
                 for cut in [1_000, 65_536, 200_000] {
-                    let content = HashedContent { bytes: length as u64, trailer_bytes: Some(without as u64) };
+                    let extra = if without == 0 {
+                        ExtraDigest::WholeContent
+                    } else {
+                        ExtraDigest::BeforeTrailer(without as u64)
+                    };
+                    let content = HashedContent { bytes: length as u64, extra };
                     let mut members = MemberQueue::new(HashAlgorithms::NONE, workers.clone());
                     members.begin((), 0, Some(content));
                     for piece in whole.chunks(cut) {

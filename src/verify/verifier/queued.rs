@@ -11,7 +11,7 @@ use super::Verifier;
 use super::stated_digest::digest_fault;
 use crate::digest::{ArchiveDigests, ContentHasher, Digests, HashAlgorithms};
 use crate::members::MemberDigest;
-use crate::queue::HashedContent;
+use crate::queue::{ExtraDigest, HashedContent};
 
 /// This is more than fills the queue, and too little for the sum to overflow.
 const MAX_COUNTED_BYTES: u64 = 64 << 20;
@@ -116,15 +116,13 @@ impl Verifier<'_> {
             return;
         }
 
-        // A *trailer* is the end of a file that stores the digest of the bytes before it. Setting `trailer_bytes`
-        // requests two SHA-256 digests, one with the trailer and one without. `Some(0)` is therefore how `WholeContent`
-        // gets its SHA-256 when the options do not ask for one.
-        let trailer_bytes = match scope {
-            // The options already request the SHA-256 of the entire content.
-            Some(DigestScope::WholeContent) if hashes.sha256 => None,
-            scope => scope.map(DigestScope::trailer_bytes),
+        let extra = match scope {
+            None => ExtraDigest::None,
+            Some(DigestScope::WholeContent) if hashes.sha256 => ExtraDigest::None,
+            Some(DigestScope::WholeContent) => ExtraDigest::WholeContent,
+            Some(scope) => ExtraDigest::BeforeTrailer(scope.trailer_bytes()),
         };
-        self.queue.begin_content(HashedContent { bytes, trailer_bytes });
+        self.queue.begin_content(HashedContent { bytes, extra });
     }
 
     /// Whether a digest reads every byte of the current member.

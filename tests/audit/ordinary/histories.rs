@@ -46,7 +46,7 @@ fn mishaps_are_noticed_and_healthy_jobs_are_ready() {
         if is_wrong {
             *if is_healthy { &mut false_alarms } else { &mut overlooked } += 1;
             let names: Vec<&str> = audit.series.listed.iter().map(|series| &*series.name).collect();
-            let mut findings = audit.series.listed.iter().flat_map(|series| &series.findings);
+            let mut findings = audit.series.listed.iter().flat_map(|series| series.findings());
             let finding = findings.find(|finding| finding.code.id != "audit/completeness-unknown");
             println!(
                 "{}: {} series, {:?}, {:?}",
@@ -89,7 +89,7 @@ fn a_draft_keeps_healthy_nights_silent_and_reports_a_stopped_job() {
         let mut audits = next_nights(seed, &first).map(|night| audit_of(&night, &tables));
         let is_false_alarm = |audit: &Audit| {
             let has_real_gaps = || next_nights(seed, &first).any(|night| night.has_overwritten_run);
-            let mut findings = audit.series.listed.iter().flat_map(|series| &series.findings);
+            let mut findings = audit.series.listed.iter().flat_map(|series| series.findings());
             let has_only_gaps =
                 findings.all(|it| it.severity == veritar::Severity::Info || it.code.id == "audit/missed-backups");
             let is_justified = || audit.verdict == Readiness::Ready && has_only_gaps && has_real_gaps();
@@ -100,7 +100,7 @@ fn a_draft_keeps_healthy_nights_silent_and_reports_a_stopped_job() {
         let stopped = audit_of(&later_history(seed, 40, Some(Mishap::Stopped)), &tables);
         let reported = stopped.series.listed.iter().filter(|series| series.verdict == Readiness::NotReady).count();
         if noisy.is_some() || reported != 1 {
-            let findings = noisy.iter().flat_map(|audit| &audit.series.listed).flat_map(|series| &series.findings);
+            let findings = noisy.iter().flat_map(|audit| &audit.series.listed).flat_map(|series| series.findings());
             let finding = findings.min_by_key(|finding| finding.precedence()).map(|finding| &finding.message);
             wrong.push(format!("{}: {:?} {finding:?}", first.description, tables.first().map(SeriesTable::to_line)));
         }

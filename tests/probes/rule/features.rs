@@ -218,6 +218,11 @@ path = "probed"
 mode.max = "0400"
 why = "x"
 [[entry]]
+id = "owner"
+path = "probed"
+owner = 4711
+why = "x"
+[[entry]]
 id = "optional"
 path = "optional"
 count.min = 0
@@ -285,7 +290,8 @@ fn severities(line: &str, mtime: i64) -> Result<BTreeMap<&'static str, BTreeSet<
         for request in evaluator.take_probe_requests() {
             // One fault for every code that only a probe reports.
             let mut result = ProbeResult::default();
-            let probed = code::ALL.iter().filter(|code| !["rule", "entry"].contains(&code.area()));
+            let probed = code::ALL.iter().copied().filter(|code| !["rule", "entry"].contains(&code.area()));
+            let probed = probed.chain([&code::RULE_DIGEST]);
             probed.for_each(|code| result.add_fault(code, None, "x"));
             evaluator.add_probe_result(&request, path.as_bytes(), entry.offset, &Arc::new(result));
         }
@@ -314,7 +320,7 @@ fn severities_are_applied_or_refused_for_every_code() {
             continue;
         }
         // These need other archives, and are tested in `cli/own_rules`.
-        if [&code::RULE_PARENT_DIRECTORY, &code::RULE_EMPTY].contains(code) {
+        if [&code::RULE_PARENT_DIRECTORY, &code::RULE_EMPTY, &code::RULE_UNCHECKED].contains(code) {
             continue;
         }
         let is_of_the_reader =

@@ -7,6 +7,7 @@ use jiff::tz::TimeZone;
 use veritar_core::{code, human_duration};
 use veritar_history::{AgeLimit, AgeOrigin, SeriesTable, TimeSource, date_in};
 
+use super::SeriesFinding;
 use super::{Backup, Checks, Condition, Recent, explained, finding, is_in_future, runs};
 use crate::readiness::MAX_REPEATED;
 use crate::record::DATED_BY_CONTENT;
@@ -66,8 +67,7 @@ impl Checks<'_> {
             too_old.message += DATED_BY_CONTENT;
         }
         let too_old = self.offer_to_ignore(too_old);
-        self.pauses.extend(newest.start().map(|start| (self.findings.len(), start)));
-        self.add(too_old).then_some(Recent)
+        self.add(SeriesFinding { pause_start: newest.start(), ..too_old.into() }).then_some(Recent)
     }
 
     /// Whether the name of a backup that has ended at `end` seems to contradict its age.
@@ -97,8 +97,8 @@ impl Checks<'_> {
             let [start, end] = [pause.start, pause.end].map(|time: Timestamp| time.strftime("%Y-%m-%d %H:%M"));
             let warning =
                 finding(&code::AUDIT_MISSED, format!("no backup was made between {start} and {end} UTC{doubt}"));
-            self.pauses.insert(self.findings.len(), pause.start);
-            self.add(self.accepted.offer(warning, "you know the cause", event, Some(pause.end)));
+            let warning = self.accepted.offer(warning, "you know the cause", event, Some(pause.end));
+            self.add(SeriesFinding { pause_start: Some(pause.start), ..warning.into() });
         }
     }
 }

@@ -16,7 +16,6 @@ mod stated;
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::Path;
 
-use jiff::Timestamp;
 use veritar_core::code::{self, Code, Severity};
 use veritar_core::{Finding, Location, base_name_str, counted, escaped_short, shell_quoted};
 use veritar_history::cluster::PartKind;
@@ -32,6 +31,7 @@ use super::chain_gaps::{self, ChainGap};
 use super::cluster_signs::ClusterSign;
 use super::grouping::Group;
 use super::series_details::SeriesDetails;
+use super::series_finding::SeriesFinding;
 use super::trends::Trend;
 use super::{Series, contents, frozen, lost_files, mounts};
 use crate::acceptance::{ALL_LOSSES, Acceptances};
@@ -143,7 +143,7 @@ pub(super) fn check_series(
 
     // The cluster has the evidence for a part, because only it knows which archive is used.
     let needs_evidence = !group.is_unread && part.is_none();
-    let by_findings = Readiness::of(&checks.findings, options.fail_on_warning);
+    let by_findings = Readiness::of(checks.findings.iter().map(|entry| &entry.finding), options.fail_on_warning);
     let verdict =
         if evidence.is_none() && needs_evidence { by_findings.max(Readiness::Undecided) } else { by_findings };
     let doubtful = if part.is_some() { checks.doubtful_records(last_complete) } else { BTreeSet::new() };
@@ -159,10 +159,8 @@ pub(super) fn check_series(
         age_limit: checks.age_limit,
         table: group.table.cloned(),
         draft: None,
-        findings: checks.findings,
-        pauses: checks.pauses,
+        entries: checks.findings,
         restored_with: None,
-        muted: checks.routine,
         doubtful,
         part: group.part,
         is_being_written: group.members.iter().any(|member| member.file.is_being_written(options.restore_time)),
@@ -224,11 +222,7 @@ struct Checks<'a> {
     sizes: Trend,
     /// The number of keys in etcd.
     keys: Trend,
-    findings: Vec<Finding>,
-    /// The positions of the findings that are no cause for alarm.
-    routine: BTreeSet<usize>,
-    /// See [`Series::pauses`].
-    pauses: BTreeMap<usize, Timestamp>,
+    findings: Vec<SeriesFinding>,
 }
 
 impl<'a> Checks<'a> {
@@ -265,8 +259,6 @@ impl<'a> Checks<'a> {
             sizes: Trend::default(),
             keys: Trend::default(),
             findings: Vec::new(),
-            routine: BTreeSet::new(),
-            pauses: BTreeMap::new(),
         };
         let keys = checks.follow_keys(&|position| checks.is_accepted(ALL_LOSSES, position));
         Self { sizes: checks.follow_sizes(), keys, ..checks }
@@ -277,17 +269,17 @@ impl<'a> Checks<'a> {
     }
 
     /// Adds a finding with the severity that the user has set for it. Returns whether it is less than an error.
-    fn add(&mut self, finding: Finding) -> bool {
-        let finding = self.options.severities.apply(self.with_own_code(finding));
-        let is_accepted = finding.severity < Severity::Error;
-        self.findings.push(finding);
+    fn add(&mut self, entry: impl Into<SeriesFinding>) -> bool {
+        let mut entry = entry.into();
+        entry.finding = self.options.severities.apply(self.with_own_code(entry.finding));
+        let is_accepted = entry.finding.severity < Severity::Error;
+        self.findings.push(entry);
         is_accepted
     }
 
     /// Adds a warning that a quiet audit does not print.
     fn add_routine(&mut self, warning: Finding) {
-        self.routine.insert(self.findings.len());
-        self.add(warning);
+        self.add(SeriesFinding { is_muted: true, ..warning.into() });
     }
 
     /// Ends the advice of `finding` with the way to retire the series. A cluster does that only for its spares.
@@ -301,7 +293,7 @@ impl<'a> Checks<'a> {
 
     /// Adds an error that the user cannot lower. Returns `None`, because such an error never comes with evidence.
     fn refuse<T>(&mut self, finding: Finding) -> Option<T> {
-        self.findings.push(finding.with_severity(Severity::Error));
+        self.findings.push(finding.with_severity(Severity::Error).into());
         None
     }
 
@@ -459,7 +451,7 @@ impl<'a> Checks<'a> {
         let message = format!("all archives are gone; an earlier audit found {} as the newest", last.name());
         let fix = "Find out who has deleted or moved the archives.";
         let vanished = explained(finding(&code::AUDIT_MISSED, message), "Nothing is left to restore.", fix);
-        self.findings.push(self.offer_to_ignore(vanished).with_severity(Severity::Error));
+        self.findings.push(self.offer_to_ignore(vanished).with_severity(Severity::Error).into());
         Some(())
     }
 
@@ -483,7 +475,7 @@ impl<'a> Checks<'a> {
             let why = "veritar cannot compare the newest backup with an archive that it has not read.";
             let unread =
                 explained(finding(&code::AUDIT_PART_UNREADABLE, message), why, code::AUDIT_PART_UNREADABLE.fix);
-            self.findings.push(unread);
+            self.findings.push(unread.into());
         }
     }
 
@@ -540,8 +532,9 @@ impl<'a> Checks<'a> {
     fn suggest_increments(&mut self) {
         let codes = [&code::AUDIT_NEWEST_SHRUNK, &code::LOSS_DATABASE, &code::LOSS_DIRECTORY, &code::LOSS_FILE];
         if self.backups.last().is_some_and(|newest| newest.has_only_new_files)
-            && let Some(first) = self.findings.iter_mut().find(|finding| codes.contains(&finding.code))
+            && let Some(first) = self.findings.iter_mut().find(|entry| codes.contains(&entry.finding.code))
         {
+            let first = &mut first.finding;
             first.fix = Some(format!(
                 "The archive has only new files. If the job makes incremental backups, add `--incremental {}`. \
                  Otherwise: {}",

@@ -88,7 +88,7 @@ impl<'a> Checks<'a> {
         if let Some(record) = self.record(newest) {
             self.check_compression(position, newest, record);
             self.report_links(newest, record);
-            self.findings.extend(exceeded_age_rules(record, self.options));
+            self.findings.extend(exceeded_age_rules(record, self.options).into_iter().map(Into::into));
         }
     }
 

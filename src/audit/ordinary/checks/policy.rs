@@ -18,9 +18,9 @@ impl Checks<'_> {
         // A broken chain has its own error, and does not show which members it would restore.
         let is_complete = self.chain(position).is_ok();
         if is_complete {
-            self.findings.extend(newest.describe_breach());
+            self.findings.extend(newest.describe_breach().map(Into::into));
         }
-        self.findings.extend(exceeded_age_rules(record, self.options));
+        self.findings.extend(exceeded_age_rules(record, self.options).into_iter().map(Into::into));
 
         let chain: Vec<&ArchiveRecord> = self.links(position).filter_map(|(_, link)| self.record(link)).collect();
         let mut warnings = problems_of_chain(&chain);
@@ -47,7 +47,7 @@ impl Checks<'_> {
                         advice.replace_range(option, &narrow.replace('`', "?"));
                     }
                 }
-                self.findings.push(finding);
+                self.findings.push(finding.into());
             }
         }
     }

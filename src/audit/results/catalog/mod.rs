@@ -17,8 +17,8 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, OnceLock};
 
 use jiff::Timestamp;
-use veritar_backup::Readers;
 use veritar_core::{SecretProvider, UsedSecret};
+use veritar_io::store::Readers;
 use veritar_io::{ArchivePath, map_in_parallel};
 use veritar_report::ShownArchive;
 use veritar_verify::{

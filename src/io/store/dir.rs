@@ -14,10 +14,10 @@ use rustix::io::Errno;
 use super::PublishError;
 use super::files::Files as _;
 use super::lock::{self, DirectoryLock};
-use super::receipt_cache::ReceiptCache;
 
+/// A directory on a disk.
 #[derive(Debug)]
-pub(super) struct Dir {
+pub struct Dir {
     pub(super) path: PathBuf,
     pub(super) file: File,
     /// The lock of the directory. It is `None` unless the directory was opened for writing archives.
@@ -26,20 +26,19 @@ pub(super) struct Dir {
     pub(super) is_shared: bool,
     /// Whether changes are synced to the disk.
     pub(super) is_synced: bool,
-    pub(super) receipts: ReceiptCache,
 }
 
 impl Dir {
-    pub(super) fn open(path: &Path) -> Result<Self, PublishError> {
+    /// Opens the directory without locking it.
+    pub fn open(path: &Path) -> Result<Self, PublishError> {
         let flags = OFlags::RDONLY | OFlags::DIRECTORY | OFlags::CLOEXEC;
         let opened = rustix::fs::open(path, flags, Mode::empty());
         let file = opened.map_err(io::Error::from).map_err(PublishError::io("open directory", path.to_owned()))?;
-        let (file, receipts) = (File::from(file), ReceiptCache::default());
-        Ok(Self { path: path.to_owned(), file, lock: None, is_shared: false, is_synced: true, receipts })
+        Ok(Self { path: path.to_owned(), file: File::from(file), lock: None, is_shared: false, is_synced: true })
     }
 
     /// Opens the directory for a run that writes archives.
-    pub(super) fn lock(path: &Path) -> Result<Self, PublishError> {
+    pub fn lock(path: &Path) -> Result<Self, PublishError> {
         let mut dir = Self::open(path)?;
         dir.lock = Some(lock::take(&dir)?);
         // This sync only tests that fsync is supported, so that the problem does not first appear at the end of a long
@@ -49,7 +48,7 @@ impl Dir {
     }
 
     /// Returns whether the path still leads to this directory.
-    pub(super) fn is_at_path(&self) -> io::Result<bool> {
+    pub fn is_at_path(&self) -> io::Result<bool> {
         Ok(is_same_inode(&rustix::fs::fstat(&self.file)?, &rustix::fs::stat(&self.path)?))
     }
 
@@ -67,7 +66,7 @@ impl Dir {
     }
 
     /// Opens a file for reading, without blocking if it is a named pipe.
-    pub(super) fn open_file(&self, name: &str) -> io::Result<File> {
+    pub fn open_file(&self, name: &str) -> io::Result<File> {
         let flags = OFlags::RDONLY | OFlags::NOFOLLOW | OFlags::NONBLOCK | OFlags::CLOEXEC;
         Ok(File::from(rustix::fs::openat(&self.file, name, flags, Mode::empty())?))
     }
@@ -82,13 +81,13 @@ impl Dir {
     }
 
     /// Returns whether `name` refers to the open `file`.
-    pub(super) fn is_same_file(&self, name: &str, file: &File) -> io::Result<bool> {
+    pub fn is_same_file(&self, name: &str, file: &File) -> io::Result<bool> {
         let open = rustix::fs::fstat(file)?;
         Ok(self.stat(name)?.is_some_and(|named| is_same_inode(&open, &named)))
     }
 
     /// Renames a file atomically. `to` must not exist.
-    pub(super) fn rename_new(&self, from: &str, to: &str) -> Result<(), PublishError> {
+    pub fn rename_new(&self, from: &str, to: &str) -> Result<(), PublishError> {
         match rustix::fs::renameat_with(&self.file, from, &self.file, to, RenameFlags::NOREPLACE) {
             Ok(()) => Ok(()),
             Err(Errno::EXIST) => Err(PublishError::Exists { path: self.path_of(to) }),

@@ -4,16 +4,14 @@
 use std::fmt::Debug;
 use std::io::{self, Read, Seek, Write};
 use std::path::{Path, PathBuf};
-use std::sync::Arc;
 
-use veritar_io::{ObjectLock, ReadAt};
-use veritar_verify::HashAlgorithms;
-
-use super::{ArchiveWriter, PendingArchive, PublishError};
+use super::PublishError;
+use crate::source::{ObjectLock, ReadAt};
 
 /// The result of looking up a name in the directory.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum FileState {
+    /// Nothing has this name.
     Missing,
     /// A regular file or an object of this size.
     File(u64),
@@ -27,15 +25,12 @@ pub trait SeekableWrite: Write + Seek + Send {}
 impl<T: Write + Seek + Send> SeekableWrite for T {}
 
 /// A callback that writes the content of a file.
-pub(crate) type WriteContent<'a> = &'a mut dyn FnMut(&mut dyn SeekableWrite) -> io::Result<()>;
+pub type WriteContent<'a> = &'a mut dyn FnMut(&mut dyn SeekableWrite) -> io::Result<()>;
 
 /// The files in one directory, on a disk or in an object store.
 pub trait Files: Debug + Send + Sync {
     /// Returns the path or URL of the directory.
     fn path(&self) -> &Path;
-
-    /// Returns the receipts that have been read through this value.
-    fn receipts(&self) -> &super::receipt_cache::ReceiptCache;
 
     /// Returns the path or URL of a file, for messages.
     fn path_of(&self, name: &str) -> PathBuf {
@@ -90,12 +85,4 @@ pub trait Files: Debug + Send + Sync {
 
     /// Returns whether users other than the owner and the group can create files.
     fn is_writable_by_all(&self) -> io::Result<bool>;
-
-    /// See [`TargetDirectory::create_archive`](super::TargetDirectory::create_archive).
-    fn create_archive(
-        self: Arc<Self>,
-        name: &str,
-        expected_bytes: Option<u64>,
-        hashes: HashAlgorithms,
-    ) -> Result<(PendingArchive, ArchiveWriter), PublishError>;
 }

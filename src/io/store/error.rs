@@ -105,12 +105,12 @@ pub enum PublishError {
 
 impl PublishError {
     /// Returns a function for `map_err` that reports a failure of `operation` on `path`.
-    pub(super) fn io(operation: &'static str, path: PathBuf) -> impl FnOnce(io::Error) -> Self {
+    pub fn io(operation: &'static str, path: PathBuf) -> impl FnOnce(io::Error) -> Self {
         move |error| Self::Io { operation, path, error }
     }
 
     /// Returns whether the disk is full or the quota is exceeded.
-    pub(crate) fn is_out_of_space(&self) -> bool {
+    pub fn is_out_of_space(&self) -> bool {
         matches!(self, Self::NoSpace { .. })
             || matches!(self.kind(), Some(io::ErrorKind::StorageFull | io::ErrorKind::QuotaExceeded))
     }

@@ -8,9 +8,12 @@ use std::os::unix::fs::MetadataExt as _;
 
 use veritar_core::escaped_message;
 
+use super::PublishError;
 use super::dir::Dir;
 use super::files::Files as _;
-use super::{PublishError, names};
+
+/// The name of the directory's lock file.
+const LOCK: &str = ".veritar.lock";
 
 /// The maximum number of bytes that are read from the lock file.
 const MAX_HOLDER_BYTES: u64 = 512;
@@ -32,10 +35,10 @@ impl Drop for DirectoryLock {
 
 /// Takes the lock without waiting.
 pub(super) fn take(dir: &Dir) -> Result<DirectoryLock, PublishError> {
-    let path = dir.path_of(names::LOCK);
+    let path = dir.path_of(LOCK);
     let io_error = |operation| PublishError::io(operation, path.clone());
     for _ in 0..MAX_ATTEMPTS {
-        let mut file = dir.open_or_create(names::LOCK).map_err(io_error("open lock file"))?;
+        let mut file = dir.open_or_create(LOCK).map_err(io_error("open lock file"))?;
         match file.try_lock() {
             Ok(()) => {}
             Err(TryLockError::WouldBlock) => {
@@ -51,7 +54,7 @@ pub(super) fn take(dir: &Dir) -> Result<DirectoryLock, PublishError> {
             Err(TryLockError::Error(error)) => return Err(io_error("lock")(error)),
         }
         // If the file was replaced before it was locked, another run may have locked the new one.
-        if dir.is_same_file(names::LOCK, &file).map_err(io_error("stat"))? {
+        if dir.is_same_file(LOCK, &file).map_err(io_error("stat"))? {
             write_holder(&mut file).map_err(io_error("write"))?;
             return Ok(DirectoryLock(file));
         }

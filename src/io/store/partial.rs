@@ -1,17 +1,23 @@
 //! Creates partial files, which are hidden while they are being written, and removes those that crashed runs left
 //! behind.
 
+use std::collections::hash_map::RandomState;
 use std::fs::File;
+use std::hash::BuildHasher as _;
 use std::io;
 use std::path::PathBuf;
 use std::sync::LazyLock;
 
+use sha2::{Digest as _, Sha256};
 use veritar_core::hex;
-use veritar_verify::{DigestHasher, HashAlgorithms};
 
+use super::PublishError;
 use super::dir::{self, Dir};
 use super::files::{Files as _, WriteContent};
-use super::{PublishError, names};
+
+/// In the name of a partial file, this precedes the host and the random digits.
+const PARTIAL_INFIX: &str = ".partial-";
+const PARTIAL_DIGITS: usize = 8;
 
 /// Another host's partial file counts as abandoned after it has not changed for this long. File locks may not work
 /// across the network, so they cannot show whether that host's run is alive.
@@ -22,8 +28,7 @@ const MAX_IDLE_SECONDS: i64 = 86_400;
 static HOST: LazyLock<String> = LazyLock::new(|| {
     let mut identity = std::fs::read("/etc/machine-id").unwrap_or_default();
     identity.extend(rustix::system::uname().nodename().to_bytes());
-    let digest = DigestHasher::of(HashAlgorithms::SHA256, &identity).sha256.unwrap_or_default();
-    hex(digest.first_chunk::<4>().unwrap_or(&[0; 4]))
+    hex(Sha256::digest(&identity).first_chunk::<4>().unwrap_or(&[0; 4]))
 });
 
 /// A partial file of a crashed run, or of a run whose lock file was deleted.
@@ -38,26 +43,39 @@ pub struct Leftover {
 }
 
 /// Returns a new hidden name for a file that will later be renamed to `name`.
-pub(super) fn partial_name(name: &str) -> String {
-    names::partial(name, &HOST)
+pub fn partial_name(name: &str) -> String {
+    // Each `RandomState` has its own random keys.
+    let digits = RandomState::new().hash_one(name) & 0xffff_ffff;
+    format!(".{name}{PARTIAL_INFIX}{}-{digits:08x}", *HOST)
+}
+
+/// Returns the host in the name of a partial file, or `None` for any other name.
+fn host_of_partial(name: &str) -> Option<&str> {
+    let is_hex = |digits: &str| {
+        digits.len() == PARTIAL_DIGITS && digits.bytes().all(|digit| matches!(digit, b'0'..=b'9' | b'a'..=b'f'))
+    };
+    let (name, digits) = name.strip_prefix('.')?.rsplit_once(PARTIAL_INFIX)?;
+    let (host, random) = digits.split_once('-')?;
+    let is_partial = !name.is_empty() && is_hex(host) && is_hex(random);
+    is_partial.then_some(host)
 }
 
 /// Whether `name` is that of a partial file.
 pub fn is_partial_name(name: &str) -> bool {
-    names::host_of_partial(name).is_some()
+    host_of_partial(name).is_some()
 }
 
 /// Creates a hidden file that will be renamed to `name`.
-pub(super) fn create_partial(dir: &Dir, name: &str) -> Result<(String, File), PublishError> {
+pub fn create_partial(dir: &Dir, name: &str) -> Result<(String, File), PublishError> {
     let partial = partial_name(name);
     let file = dir.create(&partial).map_err(PublishError::io("create", dir.path_of(&partial)))?;
     Ok((partial, file))
 }
 
 /// Removes the partial files of crashed runs. The caller must hold the directory's lock.
-pub(super) fn remove_leftovers(dir: &Dir) -> Result<Vec<Leftover>, PublishError> {
+pub fn remove_leftovers(dir: &Dir) -> Result<Vec<Leftover>, PublishError> {
     let names = dir.names()?;
-    let mut partials = names.iter().filter_map(|name| Some((name, names::host_of_partial(name)?))).peekable();
+    let mut partials = names.iter().filter_map(|name| Some((name, host_of_partial(name)?))).peekable();
     if partials.peek().is_none() {
         return Ok(Vec::new());
     }
@@ -98,14 +116,15 @@ fn new_file_attributes(dir: &Dir) -> io::Result<(u32, i64)> {
 }
 
 /// A file that is written and synced, but still hidden. It is removed on drop unless it was published.
-pub(super) struct PartialFile<'a> {
+pub struct PartialFile<'a> {
     dir: &'a Dir,
     name: &'a str,
     pub(super) partial: String,
 }
 
 impl<'a> PartialFile<'a> {
-    pub(super) fn write(dir: &'a Dir, name: &'a str, bytes: &[u8]) -> Result<Self, PublishError> {
+    /// Writes `bytes` to a hidden file, which will get this `name`.
+    pub fn write(dir: &'a Dir, name: &'a str, bytes: &[u8]) -> Result<Self, PublishError> {
         Self::write_with(dir, name, &mut |file| file.write_all(bytes))
     }
 
@@ -121,7 +140,7 @@ impl<'a> PartialFile<'a> {
     }
 
     /// Renames the file to its final name.
-    pub(super) fn publish(&self) -> Result<(), PublishError> {
+    pub fn publish(&self) -> Result<(), PublishError> {
         self.dir.rename_new(&self.partial, self.name)
     }
 }
@@ -130,5 +149,27 @@ impl Drop for PartialFile<'_> {
     fn drop(&mut self) {
         // After `publish`, this fails harmlessly, because the hidden name no longer exists.
         let _ = self.dir.remove(&self.partial);
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn only_partial_names_have_a_host() {
+        assert_eq!(host_of_partial(".a.tar.partial-0123abcd-01234567"), Some("0123abcd"));
+        assert_eq!(host_of_partial(&partial_name("a")), Some(HOST.as_str()));
+        assert_ne!(partial_name("a"), partial_name("a"));
+        for other in [
+            ".a.partial-",
+            ".a.partial-01234567",
+            ".a.partial-01234567-0123456",
+            ".a.partial-0123456X-01234567",
+            "a.partial-01234567-01234567",
+            ".partial-01234567-01234567",
+        ] {
+            assert_eq!(host_of_partial(other), None, "{other}");
+        }
     }
 }
