@@ -241,10 +241,15 @@ impl<'a> WitnessConditions<'a> {
     /// `latest` backup does not list it, because it was accepted, was displaced by later losses, or has ended.
     fn lacks_item(&self, newer: &'a Receipt, old: &Receipt, latest: Option<&Receipt>) -> bool {
         let latest = latest.filter(|latest| latest.baseline.is_some());
+        let listing = self.with_losses(newer);
+        let baselines = listing.baseline.as_ref().zip(latest.and_then(|latest| latest.baseline.as_ref()));
+        let has_same_names = baselines.is_none_or(|(earlier, later)| earlier.has_same_names_as(later));
         let still_counts = |loss: &Loss| {
-            // A database that has returned and was lost again may have no intact copy in between.
             let is_same = |later: &Loss| {
-                later.last == loss.last || (later.name == loss.name && loss.is_reported && later.is_always_protected())
+                // A database that has returned and was lost again may have no intact copy in between.
+                let may_be_renamed = !has_same_names && later.last.sequence > listing.sequence;
+                let may_be_same_item = later.name == loss.name || (may_be_renamed && later.kind == loss.kind);
+                later.last == loss.last || (may_be_same_item && loss.is_reported && later.is_always_protected())
             };
             let is_given_up = self.decisions.archives.is_expired(&loss.last.archive, loss.last.time)
                 || self.is_chain_given_up(loss, newer);
@@ -269,8 +274,7 @@ impl<'a> WitnessConditions<'a> {
             .into_iter()
             .flat_map(|last| last.protected_losses());
         let found_later = later.filter(|loss| loss.last.archive == old.archive && loss.began() <= newer.created);
-        let mut losses =
-            self.with_losses(newer).protected_losses().chain(found_later).filter(|loss| !is_accepted_omission(loss));
+        let mut losses = listing.protected_losses().chain(found_later).filter(|loss| !is_accepted_omission(loss));
         let may_have_item = |loss: &Loss| {
             // Another job, or an increment without a census, may have backed up the item after it was last seen.
             let is_of_other_job = old.job.is_some() && !newer.is_of_job(old);

@@ -177,6 +177,11 @@ impl Baseline {
         self.ancestry.includes(&other.ancestry)
     }
 
+    /// Whether an item has the same name in the losses of both baselines. Hashed names depend on the salt.
+    pub fn has_same_names_as(&self, other: &Self) -> bool {
+        self.salt == other.salt && self.joined.is_empty() && other.joined.is_empty()
+    }
+
     /// Records the job and the host that wrote the latest backup.
     pub(crate) fn set_writer(&mut self, description: &str) {
         // A job that has started a second baseline, because its receipts were unreadable, counts as another writer.

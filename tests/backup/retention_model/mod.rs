@@ -88,6 +88,21 @@ fn a_backup_by_a_joined_machine_does_not_let_a_clone_replace_its_original() {
     assert!(site.world.archives.iter().any(|archive| archive.host == 0));
 }
 
+/// The two hosts hash the name of the database with different salts.
+#[test]
+fn a_database_that_returns_in_a_damaged_archive_keeps_its_earlier_copy_after_a_join() {
+    let backup = |host| Event::Backup { host, hours: 24 };
+    let mut site = Site::new(veritar_backup::Retention { last: 2, ..Default::default() }, Blindness::None);
+    let loss =
+        [Event::Namesake { host: 0 }, backup(0), backup(1), Event::ToggleTenant { host: 0, tenant: "tenant_2.db" }];
+    let join = [backup(0), Event::Accept { host: 1 }, backup(0), backup(0)];
+    let damaged_return = [Event::Clone { host: 1 }, backup(2), Event::Rot { archive: 0 }, backup(0), backup(0)];
+    for event in loss.into_iter().chain(join).chain(damaged_return) {
+        site.play(event).unwrap();
+    }
+    assert!(site.world.archives.iter().any(|archive| archive.host == 1));
+}
+
 #[test]
 fn an_increment_with_the_only_dump_outlives_its_full_backup() {
     use world::Dump::{Absent, Empty, WithRows};
