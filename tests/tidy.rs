@@ -459,6 +459,22 @@ fn every_rule_file_is_described() {
     assert!(missing.is_empty(), "docs/reference/products.md does not describe {missing:?}");
 }
 
+/// These files explain the command line, and know no archive.
+const USAGE_TEXTS: [&str; 4] =
+    ["cli/args/typing_errors.rs", "cli/commands/cat/mod.rs", "cli/commands/rules/cases.rs", "cli/commands/show.rs"];
+
+/// Whether a command in backticks is more than a name, such as `veritar rules init`. Users paste such a command.
+fn has_arguments(command: &str) -> bool {
+    let mut current = veritar::cli::command();
+    for word in command.split(' ').skip(1) {
+        match current.find_subcommand(word) {
+            Some(subcommand) => current = subcommand.clone(),
+            None => return true,
+        }
+    }
+    false
+}
+
 #[test]
 fn no_command_is_formatted_by_hand() {
     let mut problems = String::new();
@@ -473,7 +489,9 @@ fn no_command_is_formatted_by_hand() {
             let is_variable = subcommand.starts_with('{') && command.matches('{').count() > 1 && before.ends_with('`');
             let is_command = before.ends_with(['`', '"'])
                 && (is_variable || veritar::cli::command().find_subcommand(subcommand).is_some());
-            let has_placeholder = file.name == "core/code.rs" && command.contains("ARCHIVE");
+            let is_complete = ["veritar verify -", "veritar rules show template"].contains(&command);
+            let is_advice = before.ends_with('`') && !USAGE_TEXTS.contains(&file.name.as_str());
+            let has_placeholder = is_command && is_advice && !is_complete && has_arguments(command);
             let is_start_of_builder = rest[command.len()..].starts_with("\".to_owned()") && before.ends_with('"');
             if is_command && (command.contains('{') || has_placeholder || is_start_of_builder) {
                 writeln!(problems, "src/{}: {command}", file.name).unwrap();

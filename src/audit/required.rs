@@ -25,7 +25,7 @@ fn missing(pattern: &str, name: &str, chain: &[Facts]) -> Finding {
         count => format!("the chain of {name} and {}", counted(count, "earlier archive")),
     };
     let message = format!("{} is required, but is missing or empty in {subject}", escaped_short(pattern.as_bytes()));
-    let fix = "Check what the backup job packs. `veritar find NAME DIRECTORY` shows which archives have the file. A pattern \
+    let fix = "Check what the backup job packs. `veritar find` shows which archives have the file. A pattern \
                with a slash starts at the top of the archive, unless it begins with `**/`.";
     let inner_pattern = chain.iter().rev().find_map(|facts| facts.required.inner_pattern(pattern));
     let fix = advice_for_required(pattern, inner_pattern).unwrap_or_else(|| fix.to_owned());

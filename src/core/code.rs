@@ -194,7 +194,7 @@ codes! {
     SOURCE_REJECTED = "source/rejected", Damaged, Warning, Fail,
         "archive was rejected when it was written",
         "The report of `veritar backup` next to this file, a mark in the file, or the suffix `.failed` says that the backup failed. This is an error if the report is missing or the run did not finish, for example because the backup program failed. It is a warning if the run found damaged or missing data. `veritar verify` never passes such a file by default. The archive can look valid all the same. It is not used to restore a cluster.",
-        "Use another backup, or get the files with `veritar extract --salvage`. If the report shows that the failure does not matter, add `--severity source/rejected=info`.";
+        "Use another backup. If the report shows that the failure does not matter, add `--severity source/rejected=info`.";
     SOURCE_NOT_RECORDED = "source/not-recorded", Unchecked, Info, Inconclusive,
         "no digest of this archive is recorded",
         "veritar found a receipt, checksum file or signature file, but that sidecar file does not list this archive. The archive was therefore not compared with a recorded digest.",
@@ -298,7 +298,7 @@ codes! {
     NESTED_INCOMPLETE = "nested/incomplete", Incomplete, Error, Fail,
         "inner archive is incomplete",
         "The inner archive is intact, but lacks members that it should contain. Data would be missing after a restore.",
-        "Run the backup again. To see what is missing, run `veritar list --inside MEMBER` on this backup and on a good one, and compare the results.";
+        "Run the backup again. To see what is missing, run `veritar list` with `--inside` on this backup and on a good one, and compare the results.";
 
     // --- gzip ---
     GZIP_TRUNCATED = "gzip/truncated", Damaged, Error, Fail,
@@ -537,7 +537,7 @@ codes! {
     TAR_NEXT_VOLUME = "tar/next-volume", Unchecked, Error, Inconclusive,
         "archive continues in another volume",
         "`tar --multi-volume` wrote several files, and a restore needs all of them. The other volumes were not checked.",
-        "Keep all volumes. Check them together with `veritar list FIRST --volumes NEXT…` or `tar --list --multi-volume --file=FIRST --file=NEXT`.";
+        "Keep all volumes. To check them together, give the first one to `veritar list`, and the others to its option `--volumes`.";
     TAR_HEADER = "tar/header", Damaged, Error, Fail,
         "invalid member header",
         "The checksum in this header is wrong. Either the header was changed, or bytes were added or removed earlier in the archive. Without a valid header, programs cannot tell where the next member starts.",
@@ -557,7 +557,7 @@ codes! {
     TAR_SECOND_ARCHIVE = "tar/second-archive", Damaged, Error, Fail,
         "second archive after the end-of-archive marker",
         "A second backup was appended to the file, or damage has left zeros that look like an end-of-archive marker. tar programs stop at the first marker, so they restore only the members before it.",
-        "Keep the file, and look at `veritar list --salvage`. If the same paths occur again, split a copy at the reported offset, because the last part is the newest backup.";
+        "Keep the file, and list it with `--salvage`. If the same paths occur again, split a copy at the reported offset, because the last part is the newest backup.";
     TAR_LEFTOVERS = "tar/leftovers", Advice, Info, Fail,
         "the last record repeats earlier bytes",
         "Old tar programs did not clear their buffer, so a copy of earlier bytes follows the end-of-archive marker. No member is lost.",
@@ -573,7 +573,7 @@ codes! {
     TAR_TRAILING = "tar/trailing-data", Damaged, Warning, Fail,
         "trailing data after the end-of-archive marker",
         "tar programs ignore data after the marker. However, this data may be the rest of a member whose header was lost.",
-        "Keep the file unchanged, and search it for more members with `veritar list --salvage`. Find out what wrote the extra data.";
+        "Keep the file unchanged, and list it with `--salvage` to find more members. Find out what wrote the extra data.";
     TAR_LONG_PADDING = "tar/long-padding", Damaged, Warning, Fail,
         "unusually long padding after the end-of-archive marker",
         "The zeros may be harmless padding that fills up a very large tape block. However, a crash or a full disk can also leave zeros in place of the last members.",
@@ -641,7 +641,7 @@ codes! {
     TAR_UNSUPPORTED_TYPE = "tar/unsupported-type", Unchecked, Error, Inconclusive,
         "member continues a file from another volume",
         "This archive is one volume of a multi-volume archive. It starts in the middle of a member, and cannot be restored without the other volumes.",
-        "Check all volumes together with `veritar list FIRST --volumes NEXT…`.";
+        "Give the first volume to `veritar list`, and the others to its option `--volumes`.";
     TAR_LINK_WITH_SIZE = "tar/link-with-size", Damaged, Error, Fail,
         "link, device or pipe with a size",
         "A link, device or pipe normally has no content, and a size of zero. Some programs expect content of the stated size after the header, and others do not. They therefore disagree on where the next member begins.",
@@ -727,7 +727,7 @@ codes! {
     CPIO_TRUNCATED = "cpio/truncated", Damaged, Error, Fail,
         "cpio archive is truncated",
         "The archive ends before its end marker (TRAILER!!!), so all members after this point are missing.",
-        "Copy the file again from its source. If the file is one of several volumes, check all volumes together with `veritar list FIRST --volumes NEXT…`.";
+        "Copy the file again from its source. If the file is one of several volumes, give the first one to `veritar list`, and the others to its option `--volumes`.";
     CPIO_HEADER = "cpio/header", Damaged, Error, Fail,
         "invalid cpio header",
         "Either the header was changed, or bytes were added or removed earlier in the archive. Without a valid header, programs cannot tell where the next member starts.",
@@ -811,7 +811,7 @@ codes! {
     VOLUME_STALE_HEADER = "volume/stale-header", Advice, Warning, Fail,
         "volume header refers to an earlier position in the archive",
         "The header of a volume says at which position the archive continues. This volume has the right number, but its header repeats an earlier position. GNU tar sometimes writes this wrong position, mostly in the pax format. During a restore, GNU tar then rejects the volume that it wrote itself.",
-        "Extract the archive with `veritar extract FIRST --to DIRECTORY --volumes NEXT…`.";
+        "Give the first volume to `veritar extract`, and the others to its option `--volumes`.";
     VOLUME_DOUBTFUL = "volume/doubtful", Damaged, Warning, Fail,
         "files may not be consecutive parts of one archive",
         "Parts written by `split` have no headers that show their order. If the archive has no checksums either, veritar may not notice that the parts are in the wrong order.",
@@ -883,7 +883,7 @@ codes! {
     RULES_NONE = "rules/none-fit", Unchecked, Error, Inconclusive,
         "no rules match this archive",
         "Without rules that say what the archive must contain, veritar cannot tell whether files are missing.",
-        "To accept intact archives that no rules match, use `--allow-unknown`. An archive of `veritar backup command` only needs its receipt next to it. To check for missing files, use `veritar verify --require PATTERN`, or write rules with `veritar rules init`. You can also look up a built-in rule set with `veritar rules list`, and select it with `--rules ID`.";
+        "To accept intact archives that no rules match, use `--allow-unknown`. An archive of `veritar backup command` only needs its receipt next to it. To check for missing files, add `--require PATTERN`, or write rules with `veritar rules init`. You can also look up a built-in rule set with `veritar rules list`, and select it with `--rules ID`.";
     CONTENT_NO_BACKUP = "content/no-backup", Damaged, Error, Fail,
         "member is named like a backup but does not contain one",
         "A failed command often leaves an empty file, zeros or an error message under the name of the backup.",
@@ -923,7 +923,7 @@ codes! {
     RULES_IDLE = "rules/nothing-applied", Unchecked, Error, Inconclusive,
         "no rule of the rule set matched anything",
         "Every rule in the set is optional, and no rule matched a member of this archive. The rule set therefore checked nothing.",
-        "Run `veritar rules show ID`, and check that the rule set is meant for this kind of archive.";
+        "Read the rule set with `veritar rules show`, and check that it is meant for this kind of archive.";
     RULES_NOT_JUDGED = "rules/not-judged", Unchecked, Warning, Fail,
         "completeness was not checked",
         "veritar could not read the archive to its end. It therefore cannot tell whether required members are missing, because they may be in the unread part.",
@@ -951,7 +951,7 @@ codes! {
     RULE_FORBIDDEN = "rule/forbidden", Flawed, Error, Fail,
         "forbidden member is present",
         "The backup was taken from the wrong place, or while the product was in the wrong state.",
-        "Read the rule with `veritar rules show ID` to find out why this member is forbidden.";
+        "Read the rule with `veritar rules show` to find out why this member is forbidden.";
     RULE_KIND = "rule/kind", Incomplete, Error, Fail,
         "member has the wrong type",
         "The rule expects another type of member at this path. For example, the archive may have a link or a directory in place of a file. The content of that file then cannot be restored.",
@@ -1655,7 +1655,7 @@ codes! {
     AUDIT_NOT_REHEARSED = "audit/not-rehearsed", Advice, Warning, Fail,
         "the restore of a series or part has never been rehearsed",
         "Without a rehearsal, you do not know whether these backups can be restored, or how long a restore takes.",
-        "Run `veritar rehearse --history FILE` regularly, and give that file to the audit with `--rehearsals`.";
+        "Run `veritar rehearse` with `--history FILE` regularly, and give that file to the audit with `--rehearsals`.";
     AUDIT_REHEARSAL_OLD = "audit/rehearsal-old", Late, Warning, Fail,
         "the last rehearsal is older than allowed",
         "Changes since the last rehearsal, such as a new version of Docker, may have broken the restore.",
@@ -1783,7 +1783,7 @@ codes! {
     AUDIT_TWO_MACHINES = "audit/two-machines", Late, Warning, Fail,
         "two machines write to a series after one has replaced the other",
         "If the job still runs on the replaced machine, the restore steps may bring back outdated data.",
-        "Restore the archive of the machine that is in use. Stop the job on the other one, make a backup, and then run `veritar series DIRECTORY --accept SERIES`.";
+        "Restore the archive of the machine that is in use. Stop the job on the other one, make a backup, and then give the series to the option `--accept` of `veritar series`.";
     AUDIT_OLDER_DAMAGED = "audit/older-damaged", Damaged, Info, Fail,
         "an older backup does not pass",
         "You cannot go back to the state of that day. If the archive was once intact, its disk may be failing.",
@@ -1815,7 +1815,7 @@ codes! {
     AUDIT_UNGROUPED = "audit/ungrouped", Unchecked, Warning, Fail,
         "similar files were not recognised as one series",
         "If one job writes these files, veritar would not notice that it has stopped or that its backups have shrunk.",
-        "If they are backups of the same thing, group them with `--group NAME=GLOB`. Otherwise, give each a table; `veritar audit --print-config` drafts them.";
+        "If they are backups of the same thing, group them with `--group NAME=GLOB`. Otherwise, give each a table; `--print-config` drafts them.";
     AUDIT_INCOMPRESSIBLE = "audit/compression-collapsed", Flawed, Warning, Fail,
         "the data compresses much less than in earlier backups",
         "Encrypted files cannot be compressed, so ransomware may have encrypted the files before this backup. Newly added videos, photos or archives have the same effect.",

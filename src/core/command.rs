@@ -177,6 +177,15 @@ impl PrintedCommand {
         self
     }
 
+    /// Adds an option that only takes a local file. For a pipe or a URL, the user is asked to supply one.
+    pub fn file_option(self, name: &str, path: &str) -> Self {
+        if is_pipe(path.as_ref()) || path == "-" || path.contains("://") {
+            self.supply_option(name)
+        } else {
+            self.option(name, path)
+        }
+    }
+
     /// Adds an option once for each of the `values`.
     pub fn options(self, name: &str, values: impl IntoIterator<Item = impl AsRef<OsStr>>) -> Self {
         values.into_iter().fold(self, |command, value| command.option(name, value))

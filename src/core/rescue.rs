@@ -60,6 +60,15 @@ pub fn is_salvageable(code: &Code) -> bool {
     (is_damage && !NO_DATA.contains(&code) && !UNREADABLE.contains(&code)) || other_codes.contains(&code)
 }
 
+/// A digest of an archive that another command would not find by itself.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub enum GivenDigest {
+    /// The value of `--digest`.
+    Typed(String),
+    /// The path of a checksum list that the user has named, or that is in a directory above the archive.
+    List(String),
+}
+
 /// A way to get at the data of a damaged archive.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Rescue {
@@ -73,21 +82,24 @@ impl Rescue {
     /// Chooses by the codes of the errors, and of the findings about PAR2 files. `members` is the number that were
     /// read. Returns `None` if the archive file is not damaged, or if neither command helps.
     ///
-    /// `repair` cannot encrypt to a public key, so an archive that `needs_secret_key` is salvaged.
+    /// `repair` cannot encrypt to a public key, so an archive that `needs_secret_key` is salvaged. Nor does it take a
+    /// checksum list, if one is among the digests that the archive has `failed`.
     #[must_use]
-    pub fn choose(codes: &[&Code], members: u64, needs_secret_key: bool) -> Option<Self> {
+    pub fn choose(codes: &[&Code], members: u64, needs_secret_key: bool, failed: &[GivenDigest]) -> Option<Self> {
         let has_any = |wanted: &[&Code]| codes.iter().any(|code| wanted.contains(code));
         let is_repairable = has_any(REPAIRABLE);
         // The members of a truncated OpenPGP message are not counted, because they may be forged.
         let is_truncated_before_members =
             members == 0 && codes.iter().any(|code| code.is_truncation()) && !has_any(&[&code::OPENPGP_TRUNCATED]);
-        if has_any(&[&code::SOURCE_REPAIRABLE]) || (is_repairable && !needs_secret_key) {
+        let needs_list = failed.iter().any(|digest| matches!(digest, GivenDigest::List(_)));
+        if has_any(&[&code::SOURCE_REPAIRABLE]) || (is_repairable && !needs_secret_key && !needs_list) {
             Some(Self::Repair)
         } else if is_truncated_before_members {
             None
         } else {
+            let is_rejected = members > 0 && has_any(&[&code::SOURCE_REJECTED]);
             let is_damage = |code: &&Code| is_salvageable(code) && code.kind() == FindingKind::Damaged;
-            (is_repairable || codes.iter().any(is_damage)).then_some(Self::Salvage)
+            (is_repairable || is_rejected || codes.iter().any(is_damage)).then_some(Self::Salvage)
         }
     }
 
@@ -107,13 +119,28 @@ impl Rescue {
     }
 
     /// Completes a `command` that has the [subcommand](Self::subcommand) and the archive. The target is named after the
-    /// `source`, so that the commands for several archives do not collide.
-    pub fn complete(self, command: PrintedCommand, source: &str, opening: &Opening) -> PrintedCommand {
-        match self {
+    /// `source`, so that the commands for several archives do not collide. The command gets the digests that the
+    /// archive has `failed`, because it might otherwise take the damaged data for intact.
+    pub fn complete(
+        self,
+        command: PrintedCommand,
+        source: &str,
+        opening: &Opening,
+        failed: &[GivenDigest],
+    ) -> PrintedCommand {
+        let mut command = match self {
             Self::Repair => command.option("--to", format!("repaired-{}", plain_name(source))),
             Self::Salvage => command.option("--to", restored_directory(source)).flag("--salvage"),
+        };
+        for digest in failed {
+            command = match (digest, self) {
+                (GivenDigest::Typed(digest), _) => command.option("--digest", digest),
+                (GivenDigest::List(path), Self::Salvage) => command.file_option("--checksums", path),
+                // The PAR2 files prove this repair.
+                (GivenDigest::List(_), Self::Repair) => command,
+            };
         }
-        .opening(opening)
+        command.opening(opening)
     }
 }
 
@@ -129,11 +156,12 @@ pub fn restored_directory(source: &str) -> String {
     format!("restored-{stem}")
 }
 
-/// Returns the file name of `source` in characters that need no quotes, and short enough to take a prefix.
+/// Returns the file name of `source` without punctuation, and short enough to take a prefix.
 fn plain_name(source: &str) -> String {
-    const MAX_CHARACTERS: usize = 200;
+    const MAX_BYTES: usize = 200;
     let name = source.rsplit(['/', '!']).next().unwrap_or(source);
-    let plain =
-        |character: char| if character.is_ascii_alphanumeric() || ".-".contains(character) { character } else { '_' };
-    name.chars().map(plain).take(MAX_CHARACTERS).collect()
+    let plain = |character: char| if character.is_alphanumeric() || ".-".contains(character) { character } else { '_' };
+    let mut name: String = name.chars().map(plain).collect();
+    name.truncate(name.floor_char_boundary(MAX_BYTES));
+    name
 }

@@ -95,7 +95,7 @@ pub use overview::{ShownArchive, write_overview, write_overview_document, write_
 pub use pipeline::{ReportedArchives, VerificationRun};
 pub use prometheus::{Metric, Metrics, with_run_label, write_prometheus};
 pub use prose::{TextOutput, TextWriter, usual_rows};
-pub use rescue::{add_rescue, add_rescue_to_record, rescue_command};
+pub use rescue::{add_rescue, add_rescue_to_record, failed_digests, rescue_command};
 pub use row::{row_label, write_row};
 pub use sarif::write_sarif;
 pub use schema::{diff_schema, directory_diff_schema, receipt_schema, report_schema, rules_schema, schema_of};

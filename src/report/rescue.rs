@@ -4,25 +4,31 @@ use std::ffi::OsStr;
 use std::os::unix::ffi::OsStrExt as _;
 
 use veritar_core::code::{self, Code, Severity};
-use veritar_core::{Finding, Opening, PrintedCommand, Protection, Rescue};
+use veritar_core::{Area, Finding, GivenDigest, Opening, PrintedCommand, Protection, Rescue};
 use veritar_history::document::{ArchiveRecord, Rank};
 use veritar_io::ArchivePath;
 use veritar_rule::RuleOrigin;
-use veritar_verify::Verification;
+use veritar_verify::{Outcome, Verification};
 
 use crate::cause::deciding_finding;
 use crate::workflow_commands::listed_name;
 
 /// Returns the command that rescues `archive`, or the inner archive that the members `inside` lead to.
-pub fn rescue_command(rescue: Rescue, archive: &ArchivePath, inside: &[Vec<u8>], opening: &Opening) -> PrintedCommand {
+pub fn rescue_command(
+    rescue: Rescue,
+    archive: &ArchivePath,
+    inside: &[Vec<u8>],
+    opening: &Opening,
+    failed: &[GivenDigest],
+) -> PrintedCommand {
     let command = PrintedCommand::new(rescue.subcommand());
     let Some((inner, around)) = inside.split_last() else {
-        return rescue.complete(archive.add_to(command), &archive.name(), opening);
+        return rescue.complete(archive.add_to(command), &archive.name(), opening, failed);
     };
     let around = around.iter().map(|member| OsStr::from_bytes(member));
     let cat = archive.add_to(PrintedCommand::new("cat")).opening(opening).options("--inside", around);
     let inner = listed_name(inner);
-    cat.operand(&inner).piped_into(rescue.complete(command.flag("-"), &inner, opening))
+    cat.operand(&inner).piped_into(rescue.complete(command.flag("-"), &inner, opening, failed))
 }
 
 fn with_rescue(fix: &str, command: &PrintedCommand) -> String {
@@ -34,12 +40,29 @@ fn is_from_own_rule(rule: Option<&str>, code: &Code, fix: &str) -> bool {
     fix != code.fix && RuleOrigin::of(rule) == RuleOrigin::Own
 }
 
+/// Returns the digests that the archive does not match, and that another command would not find by itself.
+pub fn failed_digests(outcome: &Outcome) -> Vec<GivenDigest> {
+    let failed = outcome.compared.iter().filter(|comparison| comparison.agrees == Some(false));
+    failed.filter_map(|comparison| comparison.given.clone()).collect()
+}
+
+/// Returns the member that has the damage, if `cause` is about an inner archive. Salvaging the outer one would only
+/// write that member as it is.
+fn damaged_member(outcome: &Outcome, cause: &Finding) -> Option<Vec<u8>> {
+    let has_end = outcome.totals.is_some_and(|totals| totals.end_marker_bytes > 0 && totals.lost_bytes == 0);
+    let is_in_container = usize::from(cause.location.depth.0) + 1 == outcome.layers.len();
+    let is_about_layer = matches!(Area::of(cause.code), Area::Gzip | Area::Compressed);
+    let is_inner = has_end && is_in_container && (is_about_layer || cause.code.is_truncation());
+    cause.location.entry.clone().filter(|_| is_inner)
+}
+
 fn choose(outcome: &Verification) -> Option<Rescue> {
     let counts = |finding: &&Finding| finding.severity == Severity::Error || *finding.code == code::SOURCE_REPAIRABLE;
     let codes: Vec<&Code> = outcome.findings.iter().filter(counts).map(|finding| finding.code).collect();
     let packaging = outcome.packaging();
     let needs_secret_key = packaging.layers.iter().any(|layer| layer.protection == Protection::Key);
-    Rescue::choose(&codes, outcome.inventory.entries, needs_secret_key).filter(|_| !packaging.is_directory())
+    Rescue::choose(&codes, outcome.inventory.entries, needs_secret_key, &failed_digests(outcome))
+        .filter(|_| !packaging.is_directory())
 }
 
 /// Adds the command to the advice for the main cause. `outcomes` are those of `archive` and of the archives that
@@ -47,8 +70,11 @@ fn choose(outcome: &Verification) -> Option<Rescue> {
 pub fn add_rescue(outcomes: &mut [Verification], archive: &ArchivePath, inside: &[Vec<u8>], opening: &Opening) {
     for (depth, verified) in outcomes.iter_mut().enumerate() {
         let (Some(rescue), Some(cause)) = (choose(verified), deciding_finding(verified)) else { continue };
+        let failed = failed_digests(verified);
+        let mut inside = inside.get(..depth).unwrap_or(inside).to_vec();
+        inside.extend(damaged_member(verified, cause).filter(|_| failed.is_empty()));
         let cause = cause.code;
-        let command = rescue_command(rescue, archive, inside.get(..depth).unwrap_or(inside), opening);
+        let command = rescue_command(rescue, archive, &inside, opening, &failed);
         for finding in verified.outcome.findings.iter_mut().filter(|finding| finding.code == cause) {
             if !is_from_own_rule(finding.rule.as_deref(), cause, finding.fix()) {
                 finding.fix = Some(with_rescue(finding.fix(), &command));
@@ -62,7 +88,7 @@ pub fn add_rescue(outcomes: &mut [Verification], archive: &ArchivePath, inside: 
 pub fn add_rescue_to_record(record: &mut ArchiveRecord, rescue: Rescue, archive: &ArchivePath, opening: &Opening) {
     let ranked = record.findings.iter().zip(Rank::of_all(&record.findings, &record.layers));
     let Some(cause) = ranked.min_by_key(|(_, rank)| rank.order).map(|(cause, _)| cause.known_code()) else { return };
-    let command = rescue_command(rescue, archive, &[], opening);
+    let command = rescue_command(rescue, archive, &[], opening, &record.failed_lists());
     for finding in record.findings.iter_mut().filter(|finding| finding.code == cause.id) {
         if !is_from_own_rule(finding.rule.as_deref(), cause, &finding.help) {
             finding.help = with_rescue(&finding.help, &command).into();

@@ -58,7 +58,12 @@ pub fn rescue(archive: &ArchiveRecord, options: &UserOptions) -> Option<String> 
     }
     let rescue = rescue_of(archive).unwrap_or(Rescue::Salvage);
     let opening = Opening { allows_unauthenticated: is_unauthenticated(archive), ..options.opening.clone() };
-    let command = rescue.complete(command_for(rescue.subcommand(), &archive.source), &archive.source, &opening);
+    let command = rescue.complete(
+        command_for(rescue.subcommand(), &archive.source),
+        &archive.source,
+        &opening,
+        &archive.failed_lists(),
+    );
     Some(if archive.packaging().is_directory() {
         format!("copy the other files from {}", shell_quoted(&without_leading_dash(&archive.source)))
     } else if codes.contains(&&code::MANGLED_ENCODING) {
@@ -75,7 +80,8 @@ pub fn rescue(archive: &ArchiveRecord, options: &UserOptions) -> Option<String> 
 pub fn rescue_of(archive: &ArchiveRecord) -> Option<Rescue> {
     let counts = |finding: &&Finding| finding.severity == Severity::Error || finding.code == code::SOURCE_REPAIRABLE.id;
     let codes: Vec<&Code> = archive.problems().filter(counts).map(Finding::known_code).collect();
-    Rescue::choose(&codes, archive.entries, needs_secret_key(archive)).filter(|_| !archive.packaging().is_directory())
+    Rescue::choose(&codes, archive.entries, needs_secret_key(archive), &archive.failed_lists())
+        .filter(|_| !archive.packaging().is_directory())
 }
 
 /// Starts a command for the archive that a report calls `source`.

@@ -70,7 +70,7 @@ impl SeriesRestore<'_> {
         let mut needs = Vec::new();
         if has(ItemKind::Database) || has(ItemKind::Table) {
             needs.push(
-                "if the data is in a dump, load that on a spare server; `veritar audit DUMP` prints the steps"
+                "if the data is in a dump, load that on a spare server; an audit of the dump prints the steps"
                     .to_owned(),
             );
         }
@@ -126,7 +126,7 @@ impl SeriesRestore<'_> {
 fn join_inner_chain(directory: &str) -> Step {
     let action = format!(
         "Restore the full backup in {directory}/1 and the increments in the other directories, in the order of their \
-         numbers, with `veritar extract FULL --increments INCREMENT… --to DIRECTORY`"
+         numbers, with `veritar extract` and its option `--increments`"
     );
     Step { action, ..Step::default() }
 }

@@ -166,7 +166,7 @@ pub(crate) fn manifest_comparison(name: String, usage: ManifestUse, findings: &[
             (Some(true), "the members match these checksums, which rules out bit rot but not tampering")
         }
     };
-    Comparison { with: name, agrees, meaning, backup_time: None }
+    Comparison { with: name, agrees, meaning, backup_time: None, given: None }
 }
 
 /// Whether a finding shows that the archive is not the backup that the manifest describes.

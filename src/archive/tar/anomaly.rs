@@ -323,8 +323,7 @@ impl AnomalyKind {
 }
 
 /// The advice for an archive that continues in another volume.
-const NEXT_VOLUME: &str = "check all volumes together with `veritar list FIRST --volumes NEXT` or `tar --list --multi-volume \
-                           --file=FIRST --file=NEXT`";
+const NEXT_VOLUME: &str = "give the first volume to `veritar list`, and the others to its option `--volumes`";
 
 /// The advice for a member that is too large for its header.
 const LARGER_FORMAT: &str = "write the archive in the pax format, as `tar --format=posix` does";

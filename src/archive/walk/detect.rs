@@ -99,7 +99,7 @@ pub fn detect_non_tar(source: &mut dyn Source) -> io::Result<Option<(&'static Co
 
     if has_cpio_header_before_tar(head) {
         let message = "the file starts in the middle of a cpio archive, like a later volume; give the first volume \
-                       instead, or read this one with `veritar list --salvage`";
+                       instead, or list this one with `--salvage`";
         return Ok(Some((&code::SOURCE_UNRECOGNISED, message.to_owned())));
     }
 

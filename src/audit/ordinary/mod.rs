@@ -554,7 +554,7 @@ impl<'a> AllSeries<'a> {
             Some(_) => existing.all(is_ended),
             None => group.members.iter().all(|member| self.observed.ended.contains(member.file.path())),
         };
-        has_ended.then_some("it was ended with `veritar series --end`")
+        has_ended.then_some("it was ended with `series --end`")
     }
 }
 

@@ -206,7 +206,7 @@ fn write_clusters(
 fn write_ignored(out: &mut dyn TextWriter, audit: &Audit) -> io::Result<()> {
     for cluster in &audit.ignored {
         let reason = if audit.ended.contains(cluster) {
-            "its series were ended with `veritar series --end`"
+            "its series were ended with `series --end`"
         } else {
             "left out with --ignore-cluster"
         };
@@ -524,7 +524,7 @@ mod tests {
         write_audit(&mut report, &audit, &records).unwrap();
         let report = String::from_utf8(report).unwrap();
         let lines: Vec<&str> = report.lines().filter_map(|line| line.strip_prefix("  ignored cluster ")).collect();
-        let ended = "ended: its series were ended with `veritar series --end`";
+        let ended = "ended: its series were ended with `series --end`";
         assert_eq!(lines, ["both: left out with --ignore-cluster", ended, "named: left out with --ignore-cluster"]);
     }
 }

@@ -59,7 +59,7 @@ impl DeletionPlan<'_> {
         let text = match reason {
             Newest | Last | Daily | Weekly | Monthly | Yearly | Within | OtherJob => return None,
             KeepReason::LevelInDoubt => {
-                "its job may make increments; state that with --level, or confirm the newest archive with `veritar series --full`"
+                "its job may make increments; state that with --level, or give the newest archive to `veritar series` with --full"
             }
             KeepReason::Held => "it is on hold",
             KeepReason::NeededByIncremental => "a kept archive may build on it, and it goes with that one",

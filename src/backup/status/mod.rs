@@ -518,7 +518,7 @@ fn check_last_good(last_good: Option<&Run>, deadline: Deadline<'_>) -> (Overall,
             Overall::Fail,
             Some(format!(
                 "the last good backup is older than {limit}; if this backup has been discontinued, leave it \
-                 out with --ignore-cluster, or end its series with `veritar series DIRECTORY --end SERIES`"
+                 out with --ignore-cluster, or give its series to `veritar series` with --end"
             )),
         );
     }

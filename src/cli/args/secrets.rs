@@ -362,7 +362,7 @@ pub(crate) fn restore_options(typed: &SecretArgs) -> SecretOptions {
 
 /// Returns the options with which a printed command gets the same secrets. Pipes and the secrets of a job cannot be
 /// repeated, because they will be gone by then.
-pub(super) fn opening_with_secrets(typed: &SecretArgs) -> Opening {
+pub(crate) fn opening_with_secrets(typed: &SecretArgs) -> Opening {
     let mut opening = Opening::default();
     for (option, paths) in [("--passphrase-file", &typed.passphrase_file), ("--secret-key", &typed.secret_key)] {
         for path in paths {

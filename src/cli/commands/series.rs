@@ -33,7 +33,7 @@ same as for `veritar status`.";
 
 /// The status only knows why the last backup kept an archive, which was before the acceptance.
 const EFFECT_OF_ACCEPTING: &str = "The archives with an earlier host, secret, scope or database may now expire, even \
-    if they were kept so far. `veritar prune --dry-run` with your --keep options lists them, and --hold protects one.";
+    if they were kept so far. `veritar prune` with --dry-run and your --keep options lists them, and --hold protects one.";
 
 #[derive(Debug, ClapArgs)]
 #[command(after_help = EXAMPLES)]

@@ -70,7 +70,7 @@ const ARCHIVES: &[Signature] = &[
     (0, b"SQLite format 3\0", "an SQLite database"),
     (0, b"RethinkDB", "a RethinkDB data file"),
     (16, b"\xED\xDA\x0C\xED\x02\0\0\0", "a bbolt database, such as an etcd snapshot"),
-    (0, b"ANDROID BACKUP\n", "an Android backup; `veritar list --salvage` reads it unless it has a password"),
+    (0, b"ANDROID BACKUP\n", "an Android backup; `veritar list` reads it with --salvage, unless it has a password"),
     (0, b"BORG_SEG", "a segment of a Borg repository; `borg check` tests it"),
     (0, b"[repository]\nversion = ", "the configuration of a Borg repository"),
 ];

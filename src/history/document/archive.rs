@@ -11,7 +11,7 @@ use jiff::Timestamp;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 use veritar_core::code::{self, Code, Severity};
-use veritar_core::{FindingKind, Precedence, with_member};
+use veritar_core::{FindingKind, GivenDigest, Precedence, with_member};
 
 use super::{ChainPosition, Database, Overall, RegistryBlobs, RunFinding, SeriesJob, TextOrBytes};
 use crate::backup_time::BackupTime;
@@ -143,6 +143,12 @@ pub struct ArchiveRecord {
 }
 
 impl ArchiveRecord {
+    /// Returns the checksum lists that the archive does not match, and that are not next to it.
+    pub fn failed_lists(&self) -> Vec<GivenDigest> {
+        let failed = self.compared.iter().filter(|compared| compared.separate_list && compared.agrees == Some(false));
+        failed.map(|compared| GivenDigest::List(compared.with.clone())).collect()
+    }
+
     /// Returns the newest chain, if the backup is a directory of duplicity.
     pub fn duplicity(&self) -> Option<&crate::facts::DuplicityChain> {
         self.facts.as_ref()?.duplicity.as_deref()
@@ -214,6 +220,9 @@ pub struct Compared {
     pub agrees: Option<bool>,
     /// An explanation of what the comparison proves, or of why nothing could be compared.
     pub meaning: Cow<'static, str>,
+    /// Whether it is a checksum list that was named with `--checksums`, or is in a directory above the archive.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub separate_list: bool,
 }
 
 /// A layer of an archive.

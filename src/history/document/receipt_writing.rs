@@ -71,7 +71,7 @@ impl Receipt {
         if let Some(newest) = reported.iter().skip(MAX_LOSS_WARNINGS).map(|loss| loss.began()).max() {
             self.add_warning(RunFinding::retention(
                 format!("losses up to {newest}"),
-                format!("{} items are lost in all; `veritar status --format json` lists them", reported.len()),
+                format!("{} items are lost in all; the JSON of `veritar status` lists them", reported.len()),
             ));
         }
         for loss in displaced {
@@ -88,8 +88,8 @@ impl Receipt {
             self.add_warning(RunFinding::retention(
                 format!("next to release {}", oldest.archive),
                 format!(
-                    "if another table or directory is lost, {} is no longer kept for its lost data; protect it with \
-                 `veritar series --hold` if you need it",
+                    "if another table or directory is lost, {} is no longer kept for its lost data; if you need it, \
+                     give it to `veritar series` with --hold",
                     escaped(oldest.archive.as_bytes())
                 ),
             ));

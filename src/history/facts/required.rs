@@ -84,7 +84,7 @@ impl FileHashes {
 /// Returns the advice for a `pattern` without a match, if inner archives may be the reason.
 pub fn advice_for_required(pattern: &str, inner_pattern: Option<&str>) -> Option<String> {
     let Some(inner) = inner_pattern else {
-        let advice = "`veritar list --nested` shows the paths in inner archives.";
+        let advice = "With `--nested`, `veritar list` shows the paths in inner archives.";
         return pattern.contains('!').then(|| advice.to_owned());
     };
     let file = if inner.ends_with('!') { pattern.rsplit('!').next().unwrap_or(pattern) } else { "" };

@@ -13,6 +13,7 @@ use std::time::Duration;
 use jiff::Timestamp;
 use serde::Deserialize;
 use serde::de::IgnoredAny;
+use veritar_core::GivenDigest;
 use veritar_core::code::{Code, Severity};
 use veritar_core::hex;
 use veritar_history::document::{
@@ -109,7 +110,12 @@ fn skipped(finding: &veritar_core::Finding) -> Skipped {
 }
 
 fn compared(comparison: &Comparison) -> Compared {
-    Compared { with: comparison.with.clone(), agrees: comparison.agrees, meaning: Cow::Borrowed(comparison.meaning) }
+    Compared {
+        with: comparison.with.clone(),
+        agrees: comparison.agrees,
+        meaning: Cow::Borrowed(comparison.meaning),
+        separate_list: matches!(comparison.given, Some(GivenDigest::List(_))),
+    }
 }
 
 fn inventory(outcome: &Verification) -> Inventory {

@@ -84,7 +84,9 @@ fn rows(archive: &ShownArchive, room: usize) -> Vec<(&str, String)> {
         rows.push(("private keys", if keys.members == 0 { "none found".to_owned() } else { found }));
     }
     let unopened = archive.unopened.map(|count| counted(count, "member"));
-    rows.extend(unopened.map(|members| ("not checked", format!("the inside of {members}; see `veritar verify -v`"))));
+    rows.extend(
+        unopened.map(|members| ("not checked", format!("the inside of {members}; `veritar verify` says why with -v"))),
+    );
     for (kind, names) in &archive.cluster {
         rows.push((kind, format!("{}: {}", names.len(), as_many_as_fit(names.clone(), room - 7))));
     }
@@ -192,7 +194,7 @@ pub fn write_shelf(out: &mut dyn TextWriter, archives: &[ShownArchive]) -> io::R
         }
     }
     if archives.iter().any(|archive| archive.problem.is_some()) {
-        writeln!(out, "To see the problem of an archive, run `veritar show ARCHIVE`.")?;
+        writeln!(out, "To see the problem of an archive, give its path to `veritar show`.")?;
     }
     Ok(())
 }

@@ -77,7 +77,7 @@ pub(super) fn steps(metadata: &ArchiveRecord, set: ClusterRestore<'_>) -> Vec<St
     let version = metadata.recorded("version").or(metadata.version()).unwrap_or("3");
     let mut needs = Vec::from_iter(metadata.recorded("image").map(|image| format!("the image {image}")));
     if orchestrator.is_none() {
-        needs.push(assumed("Kubernetes") + "; for Swarm, run `veritar restore --orchestrator swarm`");
+        needs.push(assumed("Kubernetes") + "; for Swarm, run `veritar restore` with `--orchestrator swarm`");
     }
     let step =
         |action: &str, commands| Step { action: action.to_owned(), commands: shell(commands), ..Default::default() };

@@ -16,7 +16,7 @@ mod receipt;
 use std::path::PathBuf;
 
 use veritar_core::code::{self, Code, Severity};
-use veritar_core::{ChecksumAlgorithm, Finding, Location, base_name_str, decode_text, from_hex, hex};
+use veritar_core::{ChecksumAlgorithm, Finding, GivenDigest, Location, base_name_str, decode_text, from_hex, hex};
 use veritar_envelope::{DetachedSignatures, SignatureResult};
 use veritar_io::ChecksumAlgorithms;
 
@@ -44,6 +44,8 @@ pub struct Record {
     /// Whether an option such as `--checksums` asked for this comparison. If such a comparison is impossible, the
     /// finding is an error.
     is_required: bool,
+    /// See [`Comparison::given`].
+    given: Option<GivenDigest>,
     /// Whether the record is older than the archive.
     is_older: bool,
     /// Whether the record comes from a directory-wide list, which may be left over from earlier archives.
@@ -123,6 +125,9 @@ pub struct Comparison {
     /// When the backup started, in seconds since 1970. Only a receipt whose digest matches the archive provides this
     /// time.
     pub backup_time: Option<i64>,
+    /// How to give the digest to a command that would not find it next to the archive.
+    #[doc(hidden)]
+    pub given: Option<GivenDigest>,
 }
 
 impl Record {
@@ -142,7 +147,8 @@ impl Record {
             }),
             _ => return None,
         };
-        Some(Self { is_required: true, ..Self::new(origin, content) })
+        let given = Some(GivenDigest::Typed(typed.to_owned()));
+        Some(Self { is_required: true, given, ..Self::new(origin, content) })
     }
 
     /// Looks up an archive in a checksum file. `paths` are the absolute paths of the archive. If there are none, as for
@@ -153,6 +159,8 @@ impl Record {
             matches!(scope, ChecksumScope::Directory | ChecksumScope::RenamedDirectory | ChecksumScope::DirectoryAbove);
         Self {
             is_required: scope == ChecksumScope::Given,
+            given: matches!(scope, ChecksumScope::Given | ChecksumScope::DirectoryAbove)
+                .then(|| GivenDigest::List(origin.to_owned())),
             is_directory_wide,
             is_sha256_assumed: list.is_algorithm_assumed()
                 && !base_name_str(origin).to_ascii_lowercase().contains("sha256"),
@@ -188,6 +196,7 @@ impl Record {
             origin: origin.to_owned(),
             content,
             is_required: false,
+            given: None,
             is_older: false,
             is_directory_wide: false,
             is_sha256_assumed: false,
@@ -308,7 +317,7 @@ impl Record {
         // archives to whole blocks.
         let has_same_digest = agrees == Some(true) && self.hashes().any();
         let backup_time = if has_same_digest { self.backup_time } else { None };
-        (Comparison { with: with.clone(), agrees, meaning, backup_time }, findings)
+        (Comparison { with: with.clone(), agrees, meaning, backup_time, given: self.given.clone() }, findings)
     }
 
     /// Whether this is a receipt which shows that `veritar backup command` has verified and published the file with
@@ -325,7 +334,8 @@ impl Record {
         let Some(matching) = recorded.iter().find(|recorded| recorded.matches(digests, bytes)) else {
             let mut difference = self.mismatch(recorded, digests, bytes);
             if self.is_sha256_assumed {
-                difference += "; it names no algorithm, so write it again with `sha256sum` if it has SHA-3 or BLAKE3";
+                difference +=
+                    "; it names no algorithm, so SHA-256 was assumed; veritar cannot use it if it has SHA-3 or BLAKE3";
             }
             return self.changed(&difference);
         };

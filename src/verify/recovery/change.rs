@@ -98,7 +98,7 @@ fn compare(
             (None, "a file could not be read", finding(&code::SOURCE_NOT_COMPARED, message))
         }
     };
-    Some((Comparison { with, agrees, meaning, backup_time: None }, finding))
+    Some((Comparison { with, agrees, meaning, backup_time: None, given: None }, finding))
 }
 
 /// Whether the PAR2 files may describe an earlier backup. A trial repair is better evidence than the modification

@@ -151,3 +151,51 @@ fn only_swarm_gets_the_advice_for_swarm() {
     let (_, swarm) = output_of(&shell, &format!("veritar verify {swarm:?} --at 2200-01-01"));
     assert!(swarm.contains("docker swarm ca --rotate"), "{swarm}");
 }
+
+#[test]
+fn a_rescue_knows_the_digest_that_has_revealed_the_damage() {
+    for command in [
+        "verify b/sub/p.tar --rules none --checksums usb/SUMS",
+        "verify b/sub/p.tar --rules none --checksums <(cat usb/SUMS)",
+        "verify b/sub/p.tar --rules none --digest sha256:$(cut -c -64 usb/SUMS)",
+        "verify b --rules none",
+        "audit b",
+    ] {
+        let shell = Shell::new(
+            "mkdir -p b/sub usb d; seq 100000 > d/a; tar -cf b/sub/p.tar d; sha256sum b/sub/p.tar > usb/SUMS
+             (cd b; sha256sum sub/p.tar > SHA256SUMS); printf X | dd of=b/sub/p.tar bs=1 seek=9000 conv=notrunc",
+        );
+        let (_, output) = output_of(&shell, &format!("veritar {command}"));
+        let rescues = printed_commands(&output);
+        assert!(!rescues.is_empty(), "{output}");
+        for rescue in rescues {
+            let rescue = rescue.replace("# add your --checksums", "--checksums usb/SUMS");
+            let (exit, output) = output_of(&shell, &format!("rm -rf restored-p; {rescue}"));
+            assert_eq!((exit, output.starts_with("SALVAGED")), (1, true), "{rescue}\n{output}");
+        }
+    }
+}
+
+#[test]
+fn the_files_of_a_truncated_member_are_rescued() {
+    let shell = Shell::new(
+        "mkdir d o; seq 999 > d/a; seq 99999 > d/b; tar -czf 'o/in ner.tar.gz' d/a d/b
+         truncate -s 99999 o/*; tar -cf out.tar o",
+    );
+    let (_, output) = output_of(&shell, "veritar verify out.tar --rules none");
+    assert_eq!(paste_all(&shell, "out.tar", &output), 1, "{output}");
+    shell.ok("cmp d/a restored-in_ner/d/a");
+}
+
+#[test]
+fn a_rejected_backup_is_rescued_with_its_passphrase() {
+    let shell = Shell::new("mkdir d 'to ü'; seq 999 > d/a; echo a long and secret phrase > 'p w'; chmod 600 'p w'");
+    for command in [
+        "backup command --name site --to 'to ü' --passphrase-file 'p w' -- tar -c d gone",
+        "verify 'to ü'/*.failed --rules none --passphrase-file 'p w'",
+    ] {
+        let (_, output) = output_of(&shell, &format!("veritar {command}"));
+        assert_eq!(paste_all(&shell, "site", &output), 1, "{output}");
+        shell.ok("cmp d/a restored-*/d/a; rm -r restored-*");
+    }
+}

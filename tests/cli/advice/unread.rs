@@ -52,11 +52,13 @@ proptest! {
             return Ok(());
         }
 
+        // An end marker with only one of its blocks is a warning, because no member can be missing.
+        let fails = shell.run(&format!("veritar verify --allow-unknown {damaged}")).0 != 0;
         for sides in [format!("{intact} {damaged}"), format!("{damaged} {intact}")] {
             let (exit, diff) = json(&shell, &format!("diff {sides}"));
             let is_absence = |difference: &&Value| difference["change"] != "changed";
             prop_assert_eq!(diff["differences"].as_array().into_iter().flatten().find(is_absence), None);
-            prop_assert_ne!(exit, 0);
+            prop_assert!(exit != 0 || !fails);
         }
         let (_, directory, _) = shell.run(&format!("veritar diff {damaged} site --since now"));
         prop_assert!(!directory.contains("missing"), "{}", directory);

@@ -82,8 +82,8 @@ fn a_required_file_counts_only_in_the_archive_that_is_named() {
         ("etc.tar!storage.cfg", 1, advice),
         ("host.tgz!etc.tar!etc/storage.cfg", 0, ""),
         ("*!*.tar!etc", 0, ""),
-        ("*!*!empty", 1, "list --nested"),
-        ("other.tgz!*!etc", 1, "list --nested"),
+        ("*!*!empty", 1, "With `--nested`"),
+        ("other.tgz!*!etc", 1, "With `--nested`"),
     ] {
         shell.write("t.toml", format!("[series.all]\nfiles = 'all.tar'\nrequire = '{pattern}'").as_bytes());
         shell.fails(&format!("veritar verify all.tar --require '{pattern}' >&2"), exit, &[words]);

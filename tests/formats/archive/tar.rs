@@ -244,7 +244,7 @@ fn volumes_are_told_from_damage() {
     // A label, a header and 9,216 bytes fill a volume, so one volume ends between two members.
     std::fs::write(path("a"), vec![b'x'; 9_216]).unwrap();
     std::fs::write(path("b"), vec![b'x'; 15_000]).unwrap();
-    let advice = "`tar --list --multi-volume --file=FIRST --file=NEXT`";
+    let advice = "its option `--volumes`";
     let verify = |name: &str| support::launch::run(&["verify", "--rules", "none", &path(name)]);
     for (format, label, first) in [
         ("gnu", Some("--label=nightly"), (3, "tar/next-volume")),

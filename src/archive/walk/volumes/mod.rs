@@ -388,7 +388,7 @@ impl Joiner {
         {
             let message = format!(
                 "both {previous} and {name} begin as {format}, so they are not parts from `split`; list each archive \
-                 separately, or decode each volume with `veritar list <(veritar cat FIRST) <(veritar cat NEXT)`"
+                 separately, or decode each volume with `veritar cat` first"
             );
             self.log.lock().hint.get_or_insert(self.finding(&code::VOLUME_DOUBTFUL, message));
         }

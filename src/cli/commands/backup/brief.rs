@@ -5,11 +5,10 @@ use std::io;
 use anstream::adapter::strip_str;
 use veritar_backup::{BackupError, BackupResult, CommandError, CommandFailure, PublishedArchive};
 use veritar_core::code::Severity;
-use veritar_core::{Opening, counted, escaped_message, escaped_path, human_bytes};
+use veritar_core::{counted, escaped_message, escaped_path, human_bytes};
 use veritar_history::document::{Receipt, VerifiedBytes};
-use veritar_io::ArchivePath;
 use veritar_report::{
-    ArchiveReport, TextOutput, TextWriter, add_rescue, row_label, styled_verdict, write_problems, write_row, write_text,
+    ArchiveReport, TextOutput, TextWriter, row_label, styled_verdict, write_problems, write_row, write_text,
 };
 use veritar_rule::ARCHIVE_ONLY;
 use veritar_verify::{Verdict, Verification};
@@ -121,9 +120,6 @@ fn write_failure(out: &mut dyn TextWriter, result: &BackupResult, last_message: 
             let mut outcome = outcome.clone();
             if let Some(kept) = result.failed_file.as_ref().filter(|path| !is_receipt(path)) {
                 outcome.source = escaped_path(kept).to_string();
-                let secret = outcome.packaging().may_be_encrypted().then_some("--passphrase-file or --secret-key");
-                let opening = Opening { unrepeatable_secret: secret, ..Opening::default() };
-                add_rescue(std::slice::from_mut(&mut outcome), &ArchivePath::File(kept.clone()), &[], &opening);
             }
             if outcome.verdict == Verdict::Fail {
                 write_problems(out, &outcome)?;

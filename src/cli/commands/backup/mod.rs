@@ -33,12 +33,14 @@ use veritar_backup::{
     CommandProgress, Compression, Encryption, OnFailure, Product, ProgressHandler, SeipdVersion, back_up,
     command_series, preview, receipt_of_refusal, rules_for, write_refusal_report,
 };
-use veritar_core::{KnownSecrets, Secret, SecretProvider as _, escaped_message, escaped_path};
+use veritar_core::{KnownSecrets, Opening, Secret, SecretProvider as _, escaped_message, escaped_path};
 use veritar_history::document::Overall;
+use veritar_io::ArchivePath;
+use veritar_report::add_rescue;
 use veritar_rule::built_in_rules;
 use veritar_verify::Verdict;
 
-use crate::cli::args::secrets::Secrets;
+use crate::cli::args::secrets::{Secrets, opening_with_secrets};
 use crate::cli::args::{ReportFormat, files, options, time_range};
 use crate::cli::terminal::exit::{CliError, Exit};
 use crate::cli::terminal::output;
@@ -158,6 +160,8 @@ struct PreparedBackup {
     progress: Arc<ProgressDisplay>,
     /// Additional warnings to put into the receipt.
     warnings: Vec<String>,
+    /// The options that open the archive, for the advice after a failure.
+    opening: Opening,
 }
 
 impl PreparedBackup {
@@ -187,6 +191,7 @@ impl PreparedBackup {
             product,
             options,
             secrets: secrets.known,
+            opening: opening_of_archive(common),
             progress: Arc::new(ProgressDisplay::new(common)),
             warnings,
         })
@@ -225,10 +230,23 @@ impl PreparedBackup {
         for warning in std::mem::take(&mut self.warnings) {
             context.add_warning(warning);
         }
-        let result = back_up(self.product.as_mut(), &self.options, &context, &mut self.secrets);
+        let mut result = back_up(self.product.as_mut(), &self.options, &context, &mut self.secrets);
         self.progress.clear();
+        if let (Some(outcome), Some(kept)) = (&mut result.outcome, &result.failed_file)
+            && !show::is_receipt(kept)
+        {
+            add_rescue(std::slice::from_mut(outcome), &ArchivePath::File(kept.clone()), &[], &self.opening);
+        }
         result
     }
+}
+
+fn opening_of_archive(common: &CommonArgs) -> Opening {
+    let mut opening = opening_with_secrets(&common.keys);
+    if !common.recipient.is_empty() && opening.secret_files.is_empty() {
+        opening.unrepeatable_secret.get_or_insert("--secret-key");
+    }
+    opening
 }
 
 fn exit_code(result: &BackupResult, signals: &Signals) -> Exit {

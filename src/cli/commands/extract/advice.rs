@@ -2,7 +2,7 @@
 
 use veritar_core::code::{self, Severity};
 use veritar_core::{Finding, PrintedCommand, Rescue, is_salvageable};
-use veritar_report::rescue_command;
+use veritar_report::{failed_digests, rescue_command};
 use veritar_verify::Extraction;
 
 use super::ExtractArgs;
@@ -36,14 +36,19 @@ impl Advice {
             return Self { sentence: "To use this repaired archive, run:", command };
         } else if is_damaged && !args.increments.is_empty() {
             let damaged = args.increments.iter().find(|archive| archive.name() == outcome.source);
-            let command =
-                rescue_command(Rescue::Repair, damaged.unwrap_or(&args.archive), &[], &args.reading.opening());
+            let command = rescue_command(
+                Rescue::Repair,
+                damaged.unwrap_or(&args.archive),
+                &[],
+                &args.reading.opening(),
+                &failed_digests(outcome),
+            );
             return Self {
                 sentence: "Leave out this archive and the later ones, or repair it and use the new file in its place:",
                 command: Some(command),
             };
         } else if is_damaged && !attempt.inside.is_empty() && outcome.source != args.archive.name() {
-            let command = rescue_command(Rescue::Salvage, &args.archive, attempt.inside, &args.reading.opening());
+            let command = rescue_command(Rescue::Salvage, &args.archive, attempt.inside, &args.reading.opening(), &[]);
             return Self {
                 sentence: "To get what can be recovered from the inner archive, run:",
                 command: Some(command),

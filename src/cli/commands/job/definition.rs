@@ -150,7 +150,7 @@ impl Handling {
                 Self::Refuse("use --passphrase-file, which stores the file as a secret in the cluster")
             }
             "rules_path" => Self::Refuse("leave VERITAR_RULES_PATH empty, and give the rule files with --rules"),
-            "print_config" => Self::Refuse("run `veritar audit --print-config` on one machine"),
+            "print_config" => Self::Refuse("give --print-config to `veritar audit` on one machine"),
             "report" => Self::Refuse("use --format, and redirect the output of the job"),
             "partition" | "in_job" | "merge" | "wait" => Self::Refuse("the job sets it"),
             _ => Self::Both,

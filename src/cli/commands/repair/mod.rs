@@ -164,11 +164,11 @@ fn check_arguments(args: &RepairArgs, files: &ArchiveFiles) -> Result<(), CliErr
     let problem = if !args.reading.inside.is_empty() {
         "--inside cannot be used with `veritar repair`; repair the outer archive first".to_owned()
     } else if args.archive.is_directory() {
-        "ARCHIVE is a directory; `veritar verify DIRECTORY` shows which archives are damaged".to_owned()
+        "ARCHIVE is a directory; `veritar verify` shows which of its archives are damaged".to_owned()
     } else if files.paths().len() > 1 && !files.can_be_read_again() {
         "volumes are read twice, so they must be files and not pipes".to_owned()
     } else if to == Path::new("-") {
-        "--to takes a file; `veritar cat --salvage` writes to standard output".to_owned()
+        "--to takes a file; with --salvage, `veritar cat` writes to standard output".to_owned()
     } else if to.to_string_lossy().contains("://") {
         "--to takes a file on this machine; upload it after the repair".to_owned()
     } else if to.is_dir() || matches!(last_part, b"" | b"." | b"..") {

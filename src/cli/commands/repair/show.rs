@@ -4,7 +4,7 @@ use std::io;
 
 use anstyle::AnsiColor;
 use veritar_core::{
-    Area, Condition, Container, Finding, LayerFormat, PrintedCommand, Rescue, SuffixRole, code, counted,
+    Area, Condition, Container, Finding, GivenDigest, LayerFormat, PrintedCommand, Rescue, SuffixRole, code, counted,
     escaped_message, escaped_path, last_suffix_role, restored_directory,
 };
 use veritar_envelope::Undone;
@@ -68,7 +68,7 @@ fn add_limited(text: &mut TextReport, finished: &Finished<'_>, limit: &Finding) 
     let other_errors = finished.damage.iter().filter(|finding| finding.code != &code::LIMIT_REACHED);
     text.rows("error", std::iter::once(limit).chain(other_errors).map(described));
     text.rows("note", finished.notes.iter().cloned());
-    let next = "raise the limit and try again; if the limit was reached because of damage, `veritar cat --salvage` \
+    let next = "raise the limit and try again; if the limit was reached because of damage, `veritar cat` with --salvage \
                 writes the members that can be read within it";
     text.row("next", next);
 }
@@ -79,7 +79,9 @@ fn add_cannot_encrypt(text: &mut TextReport, finished: &Finished<'_>) {
     if finished.damage.iter().any(|finding| Area::of(finding.code) == Area::Age) {
         text.row("note", "veritar cannot decrypt the part of an age file that follows a damaged chunk");
     }
-    let salvage = rescue_command(Rescue::Salvage, &finished.args.archive, &[], &finished.args.reading.opening());
+    let args = finished.args;
+    let digest = Vec::from_iter(args.digest.clone().map(GivenDigest::Typed));
+    let salvage = rescue_command(Rescue::Salvage, &args.archive, &[], &args.reading.opening(), &digest);
     text.row("next", format_args!("`{salvage}` writes the readable files, unencrypted"));
 }
 
@@ -182,7 +184,9 @@ fn next_step(args: &RepairArgs, written: &WrittenFile) -> RowContent {
     let advice = match packaging.container {
         // The new archive does not say which members are damaged, so only the old one can keep them apart.
         Some(Container::Tar) if written.is_marked && args.archive.can_be_read_again() && args.volumes.is_empty() => {
-            return row(extract(args.reading.command("extract", &args.archive)).flag("--salvage"));
+            return row(extract(args.reading.command("extract", &args.archive))
+                .flag("--salvage")
+                .options("--digest", &args.digest));
         }
         Some(Container::Tar) if written.is_marked => return row(extract(on_new_file("extract")).flag("--salvage")),
         Some(Container::Tar | Container::Cpio | Container::Zip | Container::File) => {
