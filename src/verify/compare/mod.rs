@@ -52,6 +52,8 @@ pub struct Record {
     is_directory_wide: bool,
     /// Whether neither the lines nor the name of a checksum file say that its digests are SHA-256.
     is_sha256_assumed: bool,
+    /// Whether veritar has written the record. The user should never write it again.
+    is_receipt: bool,
     /// When the backup started according to a receipt, in seconds since 1970.
     backup_time: Option<i64>,
     /// Whether the record is the receipt of an archive that `veritar backup command` has verified and published.
@@ -200,6 +202,7 @@ impl Record {
             is_older: false,
             is_directory_wide: false,
             is_sha256_assumed: false,
+            is_receipt: false,
             backup_time: None,
             is_of_published_output: false,
             rejection: None,
@@ -352,7 +355,7 @@ impl Record {
     /// Reports that the archive differs from the record.
     fn changed(&self, difference: &str) -> RecordResult {
         let hint = "; that file is older than the archive, so write it again if the backup was replaced";
-        let message = format!("{difference}{}", if self.is_older { hint } else { "" });
+        let message = format!("{difference}{}", if self.is_older && !self.is_receipt { hint } else { "" });
         RecordResult {
             agrees: Some(false),
             meaning: CHANGED,

@@ -28,7 +28,7 @@ pub(super) fn parse(origin: &str, json: &[u8]) -> Record {
             };
             let content =
                 if is_unfinished { RecordContent::None("the backup did not finish") } else { digests(&receipt) };
-            Record { backup_time, is_of_published_output, rejection, ..Record::new(origin, content) }
+            Record { is_receipt: true, backup_time, is_of_published_output, rejection, ..Record::new(origin, content) }
         }
         Err(error) if error.classify() == Category::Data && is_other_document(json) => {
             Record::new(origin, RecordContent::None("it is not a veritar receipt"))

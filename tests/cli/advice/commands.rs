@@ -199,3 +199,17 @@ fn a_rejected_backup_is_rescued_with_its_passphrase() {
         shell.ok("cmp d/a restored-*/d/a; rm -r restored-*");
     }
 }
+
+#[test]
+fn only_a_checksum_file_is_to_be_written_again() {
+    let shell = Shell::new(
+        "mkdir d b; seq 9999 > d/a; veritar backup command --name d --to b --unencrypted -q -- tar -c d
+         tar -cf own.tar d; sha256sum own.tar > own.tar.sha256; touch -d yesterday own.tar.sha256 b/*.json
+         for file in own.tar b/*[!n]; do printf X | dd of=$file bs=1 seek=2000 conv=notrunc; done",
+    );
+    for (path, is_advised) in [("own.tar", true), ("b", false)] {
+        let (_, output) = output_of(&shell, &format!("veritar verify --rules none {path}"));
+        assert!(output.contains("source/digest-mismatch"), "{output}");
+        assert_eq!(output.contains("write it again"), is_advised, "{output}");
+    }
+}
