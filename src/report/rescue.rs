@@ -4,7 +4,8 @@ use std::ffi::OsStr;
 use std::os::unix::ffi::OsStrExt as _;
 
 use veritar_core::code::{self, Code, Severity};
-use veritar_core::{Area, Finding, GivenDigest, Opening, PrintedCommand, Protection, Rescue};
+use veritar_core::{Area, Container, Finding, GivenDigest, Opening, PrintedCommand, Protection, Rescue};
+use veritar_history::Packaging;
 use veritar_history::document::{ArchiveRecord, Rank};
 use veritar_io::ArchivePath;
 use veritar_rule::RuleOrigin;
@@ -29,6 +30,12 @@ pub fn rescue_command(
     let cat = archive.add_to(PrintedCommand::new("cat")).opening(opening).options("--inside", around);
     let inner = listed_name(inner);
     cat.operand(&inner).piped_into(rescue.complete(command.flag("-"), &inner, opening, failed))
+}
+
+/// Leaves out the secrets if the archive is known to need none.
+fn needed_options(opening: &Opening, packaging: &Packaging) -> Opening {
+    let is_plain = packaging.container == Some(Container::Tar) && !packaging.may_be_encrypted();
+    if is_plain { opening.without_secrets() } else { opening.clone() }
 }
 
 fn with_rescue(fix: &str, command: &PrintedCommand) -> String {
@@ -74,7 +81,8 @@ pub fn add_rescue(outcomes: &mut [Verification], archive: &ArchivePath, inside: 
         let mut inside = inside.get(..depth).unwrap_or(inside).to_vec();
         inside.extend(damaged_member(verified, cause).filter(|_| failed.is_empty()));
         let cause = cause.code;
-        let command = rescue_command(rescue, archive, &inside, opening, &failed);
+        let opening = if inside.is_empty() { needed_options(opening, verified.packaging()) } else { opening.clone() };
+        let command = rescue_command(rescue, archive, &inside, &opening, &failed);
         for finding in verified.outcome.findings.iter_mut().filter(|finding| finding.code == cause) {
             if !is_from_own_rule(finding.rule.as_deref(), cause, finding.fix()) {
                 finding.fix = Some(with_rescue(finding.fix(), &command));
@@ -88,7 +96,8 @@ pub fn add_rescue(outcomes: &mut [Verification], archive: &ArchivePath, inside: 
 pub fn add_rescue_to_record(record: &mut ArchiveRecord, rescue: Rescue, archive: &ArchivePath, opening: &Opening) {
     let ranked = record.findings.iter().zip(Rank::of_all(&record.findings, &record.layers));
     let Some(cause) = ranked.min_by_key(|(_, rank)| rank.order).map(|(cause, _)| cause.known_code()) else { return };
-    let command = rescue_command(rescue, archive, &[], opening, &record.failed_lists());
+    let command =
+        rescue_command(rescue, archive, &[], &needed_options(opening, &record.packaging()), &record.failed_lists());
     for finding in record.findings.iter_mut().filter(|finding| finding.code == cause.id) {
         if !is_from_own_rule(finding.rule.as_deref(), cause, &finding.help) {
             finding.help = with_rescue(&finding.help, &command).into();

@@ -81,6 +81,7 @@ fn a_rejected_archive_is_offered_unless_its_producer_failed_or_it_has_changed() 
         # Only the backup requires the optional tables.
         back_up 0 --severity rule/missing=error; audit
         tag 4; pack made; back_up 2; audit; back_up 0; audit
+        grep -o '^ *veritar verify .*failed.*' report > step; test -s step; bash step > log
         sed -i 's/"id":"1"/"id":"2"/' b/*.failed; audit"#
     ));
     assert_eq!(out, "not ready, 0 restore\nnot ready, 0 restore\nnot ready, 1 restore\nnot ready, 0 restore\n");

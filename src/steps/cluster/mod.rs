@@ -25,10 +25,11 @@ pub use successors::is_successor;
 pub use target::{DtrPorts, RestoreTarget};
 pub use ucp::ucp_restore_command;
 
-use veritar_core::PrintedCommand;
+use veritar_core::{PrintedCommand, code};
 use veritar_history::cluster::registry_origin::{belongs_to_dtr, belongs_to_msr_3};
 use veritar_history::cluster::{AuditedArchive as _, PartKind};
 use veritar_history::document::ArchiveRecord;
+use veritar_history::name_before_rejection;
 
 use crate::command::shell;
 use crate::{Reading, Step, UserOptions, stop_if};
@@ -186,7 +187,12 @@ impl<'a> ClusterRestore<'a> {
     /// Adds the options without which the archives would not pass.
     pub fn add_verdict_options(self, command: PrintedCommand) -> PrintedCommand {
         let archives: Vec<&ArchiveRecord> = self.archives().collect();
-        Reading::of(&archives, self.options).add_to(command).shell_text(self.options.rules.join(" "))
+        let mut reading = Reading::of(&archives, self.options);
+        // `verify` fails such a file for its name alone. The audit has chosen it as the last resort.
+        if archives.iter().any(|archive| name_before_rejection(&archive.source).is_some()) {
+            reading.accept(&code::SOURCE_REJECTED);
+        }
+        reading.add_to(command).shell_text(self.options.rules.join(" "))
     }
 
     /// Returns the step that verifies the archives again on the target machine. A restore from a damaged archive would

@@ -116,9 +116,11 @@ fn an_inner_archive_is_rescued_through_a_pipe() {
 
 #[test]
 fn the_advice_says_what_it_cannot_repeat() {
-    let shell = with_truncated_archive();
+    let corpus = root().join("corpus");
+    let shell =
+        Shell::new(&format!("cp {corpus:?}/bad/gpg-truncated.tar.gpg cut; cp {corpus:?}/passphrase opensesame"));
     for subcommand in ["verify --allow-unknown", "extract --to out"] {
-        let command = format!("cat cut* | veritar {subcommand} - --passphrase-command 'echo opensesame'");
+        let command = format!("cat cut | veritar {subcommand} - --passphrase-command 'cat opensesame'");
         let (_, output) = output_of(&shell, &command);
         assert!(output.contains("# pipe the archive into this command, and add your --passphrase-command"), "{output}");
         assert!(!output.contains("opensesame"), "{output}");
