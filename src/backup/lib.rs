@@ -71,8 +71,8 @@
 //! # Design
 //!
 //! **Publishing.** Until an archive has passed, it is a hidden file on a disk, or an unfinished upload in an object
-//! store. The trait [`Files`] hides this difference from the code that publishes archives, prunes them and stores audit
-//! results.
+//! store. The trait [`Files`](veritar_io::store::Files) hides this difference from the code that publishes archives,
+//! prunes them and stores audit results.
 //!
 //! **Deletion.** A single function, [`plan_deletions`], decides which archives are deleted, and it performs no I/O.
 //! Each deletion needs a *witness*: a newer archive that is kept, is intact now, backs up the same thing, opens with

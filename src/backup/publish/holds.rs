@@ -61,7 +61,8 @@ pub fn held_archives(target: &Target) -> Result<BTreeMap<String, String>, Publis
     Ok(held)
 }
 
-/// Returns whether an archive has a hold file now. Unlike [`Files::exists`], this does not rely on an earlier listing.
+/// Returns whether an archive has a hold file now. Unlike [`Files::exists`](veritar_io::store::Files::exists), this
+/// does not rely on an earlier listing.
 pub(super) fn has_hold_file(files: &Storage, archive: &str) -> Result<bool, PublishError> {
     let name = names::hold(archive);
     match files.read(&name, 1) {
