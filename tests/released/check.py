@@ -44,6 +44,9 @@ TEST_PROGRAMS = ["audit", "backup", "cli", "formats", "probes"]
 # These modules of the released tests are not run. `schema` compares the program with the library of the same version,
 # `gallery` verifies this machine's files with that library, and the others check text and files of the repository.
 NOT_RUN = {"gallery", "html", "project", "schema"}
+# An archive is exempt from an old checksum list only if it is newer than that list. This test writes both within one
+# tick of the file system's clock in most runs, but not in all.
+NOT_RUN.add("each_of_many_nightly_lists_is_compared")
 # Many tests spend their time waiting for other programs.
 TEST_THREADS = 3 * os.cpu_count()
 # The developer's own settings must not change the results.
