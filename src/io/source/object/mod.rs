@@ -29,11 +29,13 @@ mod key;
 mod lock;
 #[cfg(feature = "object-store")]
 mod outage;
+#[cfg(feature = "object-store")]
 mod profile;
 #[cfg(feature = "object-store")]
 mod s3;
 #[cfg(feature = "object-store")]
 mod sending;
+#[cfg(feature = "object-store")]
 mod settings;
 #[cfg(feature = "object-store")]
 mod store;

@@ -39,6 +39,7 @@ uncallable! { ObjectUrl,
     has_secret() -> bool;
     folder() -> Self;
     with_file_name(&str) -> Option<Self>;
+    directory_as_file() -> Option<Self>;
     below(&Self) -> Option<&str>;
     path() -> String;
     object() -> io::Result<Object>;
