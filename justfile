@@ -4,7 +4,7 @@
 ci *stages:
     .ci/run {{stages}}
 
-# every case of the tests, real engines, fuzzing, benchmarks and released versions; installs programs as root
+# every case of the tests, real engines, fuzzing and benchmarks; installs programs as root
 nightly:
     .ci/run nightly
 
@@ -37,9 +37,9 @@ deny:
 bench:
     cargo bench --locked --bench whole --bench frames
 
-# check that what worked with the released versions still works; takes over an hour the first time
-released:
-    tests/released/check.py
+# check that the data of earlier versions can still be used
+stored:
+    .ci/run stored
 
 # compare with tar, bsdtar and gpg; benches/README.md lists the rows
 peers *rows:

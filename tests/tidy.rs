@@ -242,7 +242,7 @@ const UNIT_TESTS_WITH_PROGRAMS: &[&str] =
 /// The integration tests and their helpers. The name of each file is its path from `tests/`.
 fn test_files() -> Vec<SourceFile> {
     let mut files = rust_files("tests");
-    files.retain(|file| !file.name.starts_with("tidy") && !file.name.starts_with("released/"));
+    files.retain(|file| !file.name.starts_with("tidy"));
     assert!(files.len() > 200, "only {} test files found", files.len());
     files
 }

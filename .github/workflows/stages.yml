@@ -55,8 +55,6 @@ jobs:
       - uses: actions/checkout@08c6903cd8c0fde910a37f88322edcfb5dd907a8 # v5.0.0
         with:
           persist-credentials: false
-          # These stages build earlier commits.
-          fetch-depth: ${{ !startsWith(matrix.stage, 'nightly:released') && '1' || '0' }}
       # The tests install zstd, and a cache that is saved with it is only found with it.
       - run: apt-get update -qq && apt-get install -y -qq zstd
       - uses: actions/cache@0057852bfaa89a56745cba8c7296529d2fc39830 # v4.3.0

@@ -42,7 +42,7 @@ pub(crate) fn whole_corpus() -> Seeds {
 /// Reads the files that the released versions have written.
 pub(crate) fn released(suffixes: &[&str]) -> Seeds {
     let mut seeds = Vec::new();
-    for archive in files("tests/released/recorded", &[".tar.xz"]) {
+    for archive in files("tests/stored/recorded", &[".tar.xz"]) {
         seeds.extend(members(lzma_rust2::XzReader::new(archive.as_slice(), true), suffixes));
     }
     seeds

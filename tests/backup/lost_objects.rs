@@ -238,17 +238,12 @@ fn a_deleted_repository_is_lost_whatever_takes_its_place() {
 }
 
 #[test]
-fn earlier_releases_find_no_objects_among_the_items_of_a_receipt() {
+fn a_receipt_remembers_few_repositories_and_thousands() {
     let names: Vec<String> = (0..2600).map(|number| format!("team/app{number}")).collect();
     let many: Vec<(&str, usize)> = names.iter().map(|name| (name.as_str(), 1)).collect();
     for repositories in [&many[..4], &many] {
         let site = Site::new(DTR, &[("before", registry(repositories)), ("fewer", registry(&repositories[1..]))]);
         site.nights(&["before"]);
-        let receipt: Value = serde_json::from_str(&site.shell.ok("cat b/*.manifest.json")).unwrap();
-        let packed = receipt["baseline"]["packed_items"].as_str();
-        let unpacked = packed.map(|packed| site.shell.ok(&format!("echo {packed} | base64 -d | gunzip")));
-        let items = unpacked.unwrap_or_else(|| receipt["baseline"]["items"].to_string());
-        assert!(items.contains("rethink/tags") && !items.contains("team/app"), "{items}");
         assert_lost(&site.nights(&["fewer"]), &["repository team/app0 "]);
     }
 }

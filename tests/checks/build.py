@@ -11,8 +11,8 @@ from conditions import add_switches
 ROOT = Path(__file__).resolve().parents[2]
 COPY = ROOT / "target/checks"
 
-# These programs examine the sources or the library's declarations.
-IGNORED_PROGRAMS = {"tidy", "released"}
+# These programs examine the sources.
+IGNORED_PROGRAMS = {"tidy"}
 
 
 def copy_sources():

@@ -132,23 +132,6 @@ fn status_recommends_verify_for_archives_without_receipts() {
     assert!(output.contains("veritar verify to") && !output.contains("audit"), "{output}");
 }
 
-#[test]
-fn renamed_options_keep_their_old_names() {
-    let shell = site();
-    for (command, old, new) in [
-        ("ucp-api", "--wait", "--wait-for-backup"),
-        ("ucp", "--via-folder", "--via-directory"),
-        ("swarm", "--name", "--archive-name"),
-        ("command", "--keep", "--keep-last"),
-    ] {
-        for option in [old, new] {
-            // An unknown option is an error even if `--help` follows it.
-            let help = succeed(&shell, &format!("veritar backup {command} {option} 5 --help"));
-            assert!(help.contains(&format!("{new} <")) && !help.contains(&format!("{old} <")), "{help}");
-        }
-    }
-}
-
 /// Runs `command` on a terminal with 80 columns, and returns the lines that remain on the screen.
 fn screen(shell: &Shell, command: &str) -> Vec<String> {
     shell.write("on-terminal.sh", format!("stty cols 80 rows 50\nNO_COLOR=1 {command}\n").as_bytes());

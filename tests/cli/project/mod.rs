@@ -5,5 +5,5 @@ mod docs;
 pub mod examples;
 mod instructions;
 mod packaging;
-mod released_data;
+mod stored_data;
 mod installation;

@@ -1,6 +1,7 @@
 //! The files in `examples/`: schemas of others accept them, and their commands verify a folder of backups. The
 //! workflows of this project.
 
+mod frozen;
 mod programs;
 
 use std::fs;
@@ -71,8 +72,8 @@ fn workflows_are_valid_and_call_the_lists_of_checks() {
 /// A hosted job runs one stage, and shows only its exit code.
 #[test]
 fn a_stage_that_could_not_run_does_not_pass() {
-    let shell = Shell::new(&format!("mkdir -p a/.ci a/tests/released bin; cp {:?} a/.ci", root().join(".ci/run")));
-    shell.ok("touch a/tests/released/commits; ln -s /bin/true bin/cc");
+    let shell = Shell::new(&format!("mkdir -p a/.ci bin; cp {:?} a/.ci", root().join(".ci/run")));
+    shell.ok("ln -s /bin/true bin/cc");
     let exit_code = |cargo: &str, stages: &str| {
         shell.run(&format!("ln -sf /bin/{cargo} bin/cargo; PATH=$PWD/bin:$PATH bash a/.ci/run {stages}")).0
     };

@@ -1,0 +1,73 @@
+//! Today's types must hold everything that released versions have stored. Most fields have a default, so a renamed
+//! field would otherwise be dropped without an error. `tests/stored/histories.py` describes the data.
+
+use std::collections::BTreeMap;
+
+use serde::Serialize;
+use serde::de::DeserializeOwned;
+use serde_json::{Value, json};
+use support::shell::Shell;
+use support::{program, root};
+use veritar_history::document::{
+    Acceptance, ArchiveDecisions, ArchiveRecord, RECEIPT_SUFFIX, Receipt, SeriesDecisions,
+};
+
+/// Reads `stored` as a `T`, and checks that writing it again keeps every value. It may gain fields.
+fn assert_is_kept<T: DeserializeOwned + Serialize>(stored: &Value, path: &str) {
+    let read: T = serde_json::from_value(stored.clone()).unwrap_or_else(|error| panic!("{path}: {error}"));
+    assert_is_part(stored, &json!(read), path);
+}
+
+fn assert_is_part(old: &Value, new: &Value, place: &str) {
+    match (old, new) {
+        (Value::Object(fields), Value::Object(_)) => {
+            for (name, value) in fields {
+                assert_is_part(value, &new[name], &format!("{place}.{name}"));
+            }
+        }
+        (Value::Array(old), Value::Array(new)) if old.len() == new.len() => {
+            for (index, (old, new)) in old.iter().zip(new).enumerate() {
+                assert_is_part(old, new, &format!("{place}[{index}]"));
+            }
+        }
+        _ => assert_eq!(old, new, "{place}"),
+    }
+}
+
+#[test]
+fn every_stored_field_is_read() {
+    if !program("xz") {
+        return;
+    }
+    let shell = Shell::new(&format!(
+        r#"for data in '{}'/tests/stored/recorded/*-histories.tar.xz; do
+               version=${{data##*/}}
+               mkdir "$version"
+               tar -xf "$data" -C "$version"
+           done"#,
+        root().display()
+    ));
+
+    let mut counts = BTreeMap::<&str, usize>::new();
+    for path in shell.ok("find . -name '*.json'").lines() {
+        let stored: Value = serde_json::from_slice(&shell.read(path)).unwrap();
+        let kind = if path.ends_with(RECEIPT_SUFFIX) {
+            assert_is_kept::<Receipt>(&stored, path);
+            "receipts"
+        } else if path.ends_with(SeriesDecisions::FILE) {
+            assert_is_kept::<SeriesDecisions>(&stored, path);
+            "decisions"
+        } else if path.ends_with(SeriesDecisions::ACCEPTANCES_FILE) {
+            assert_is_kept::<BTreeMap<String, Acceptance>>(&stored, path);
+            "acceptances"
+        } else if path.ends_with(ArchiveDecisions::FILE) {
+            assert_is_kept::<ArchiveDecisions>(&stored, path);
+            "decisions on archives"
+        } else {
+            assert_is_kept::<ArchiveRecord>(&stored["archive"], path);
+            "results"
+        };
+        *counts.entry(kind).or_default() += 1;
+    }
+    assert_eq!(counts.len(), 5, "{counts:?}");
+}
