@@ -116,5 +116,5 @@ release: package
 
 # build the container images, with podman or docker
 image:
-    $(command -v podman || command -v docker) build --file packaging/container/Containerfile --tag veritar:0.1.2 .
-    $(command -v podman || command -v docker) build --file packaging/container/Containerfile --target tools --tag veritar:0.1.2-tools .
+    $(command -v podman || command -v docker) build --file packaging/container/Containerfile --tag veritar:0.2.0 .
+    $(command -v podman || command -v docker) build --file packaging/container/Containerfile --target tools --tag veritar:0.2.0-tools .

@@ -24,7 +24,7 @@ spec:
           containers:
             - name: veritar
               # Build the image from packaging/container, and push it to your registry.
-              image: registry.example.com/veritar:0.1.2
+              image: registry.example.com/veritar:0.2.0
               args: [verify, /backups, --max-age, 26h, --passphrase-file, /run/secrets/veritar/passphrase]
               resources:
                 requests: { cpu: "1", memory: 256Mi }

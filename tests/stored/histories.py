@@ -3,8 +3,8 @@
 `write` runs once, with the released version. `answers` returns what a program says about a copy of that data. The
 answers are exit codes, verdicts, finding codes and file names, so they depend neither on wording nor on the date.
 
-The backups run on the machine of `backup_site.py`, and `cluster_history.py` adds those of a cluster. Recording needs
-faketime, age and gpg.
+The backups run on the machine of `backup_site.py`, and `cluster_history.py`, `cluster_objects.py` and
+`interrupted_restore.py` add those of a cluster. Recording needs faketime, age and gpg.
 """
 
 import collections
@@ -17,6 +17,8 @@ import shutil
 import tempfile
 
 import cluster_history
+import cluster_objects
+import interrupted_restore
 import launch
 from backup_site import MORNING, NIGHT_OF_LOSS, NIGHTS, Site, require, set_time, time_of
 from report_facts import audited, losses, night_of
@@ -35,6 +37,11 @@ CHAIN = ["command", "--name", "data", "--", "tar", "-g", "snapshot", "-c", "data
 REDEPLOYED = ["command", "--name", "app", "--", "tar", "-c", "app"]
 # Only `--level` says which of these archives are increments.
 STATED_LEVELS = ["command", "--name", "data", "--", "cat", "changes.tar"]
+# A script writes increments after the first night. Nothing says so, and veritar has a doubt about their level.
+UNSTATED_LEVELS = ["command", "--name", "data", "--", "sh", "increment.sh"]
+# These archives lose objects of a cluster.
+SWARM = ["command", "--name", "swarm", "--", "cat", "part.tar"]
+DTR = ["command", "--name", "dtr", "--", "cat", "part.tar"]
 # From the night of the loss on, a background process writes the dump. The receipt has a finding about that run.
 BACKGROUND = ["command", "--name", "shop", "--", "sh", "dump.sh"]
 # veritar does not encrypt this archive itself, and only needs the key to verify it.
@@ -42,7 +49,8 @@ AGE = ["command", "--name", "data", "--suffix", "tar.age", "--", "cat", "data.ta
 
 # Each job writes to a directory with its name. `loses` says whether it sees the loss, and `accepts` is the item whose
 # loss it accepts in the last night. `later` replaces `options` from the night of the loss on.
-Job = collections.namedtuple("Job", "product options loses accepts later", defaults=[True, None, None])
+# A job that `prunes` applies its retention policy every night, so its receipts refer to deleted archives.
+Job = collections.namedtuple("Job", "product options loses accepts later prunes", defaults=[True, None, None, False])
 JOBS = {
     "files": Job(FILES, PLAIN),
     "files-encrypted": Job(FILES, PASSPHRASE),
@@ -65,6 +73,13 @@ JOBS = {
     "redeployed-stated": Job(REDEPLOYED, [*PLAIN, "--level", "full"], loses=False),
     "dump-background": Job(BACKGROUND, PLAIN, loses=False),
     "files-wide": Job(FILES, PLAIN, loses=False),
+    "files-pruned": Job(FILES, PLAIN, prunes=True),
+    "levels-held": Job(STATED_LEVELS, PLAIN, loses=False),
+    "doubt": Job(UNSTATED_LEVELS, PLAIN, loses=False),
+    "doubt-pruned": Job(UNSTATED_LEVELS, PLAIN, loses=False, prunes=True),
+    "redeployed-doubt": Job(REDEPLOYED, PLAIN, loses=False),
+    "swarm": Job(SWARM, [*PLAIN, *cluster_objects.IGNORE_VALIDITY]),
+    "dtr": Job(DTR, PLAIN),
 }
 # A chain begins anew in these nights.
 FULL_NIGHTS = [1, 3]
@@ -111,6 +126,11 @@ def prepare(site, name, night):
     if product is BACKGROUND:
         # Even on a busy machine, veritar must see the script end before the dump arrives.
         site.put("dump.sh", "cat shop.sql\n" if night < NIGHT_OF_LOSS else "(sleep 3; cat shop.sql) &\n", night)
+    if product is UNSTATED_LEVELS:
+        newer = f"--newer-mtime=@{time_of(night - 1).timestamp() + 1:.0f}" if night > 1 else ""
+        site.put("increment.sh", f"tar -c {newer} data\n", night)
+    if product in (SWARM, DTR):
+        cluster_objects.write_archive(site.directory / "part.tar", name, night)
     if name == "files-wide" and night >= NIGHTS:
         site.add_directories(CUSTOMERS, NIGHTS)
     if product is STATED_LEVELS:
@@ -131,9 +151,13 @@ def write(program, directory):
     write_results(site)
     write_results_with_gaps(site)
     cluster_history.write(site)
+    cluster_objects.write(site)
+    interrupted_restore.write(site)
 
-    held = f"{site.archives('files-held')[1]}=before the upgrade"
-    require(site.veritar("series", "files-held", "--hold", held, night=NIGHTS + 1)[0], "the hold")
+    # In `levels-held`, the held archive is an increment, so the hold also protects its base.
+    for job in "files-held", "levels-held":
+        held = f"{site.archives(job)[1]}=before the upgrade"
+        require(site.veritar("series", job, "--hold", held, night=NIGHTS + 1)[0], "the hold")
     for job in "new-passphrase-accepted", "narrower-accepted":
         series = site.receipt(job, site.archives(job)[-1])["family"]
         require(site.veritar("series", job, "--accept", series, night=NIGHTS + 1)[0], "the acceptance")
@@ -145,7 +169,7 @@ def write(program, directory):
 
     for name in "data", "app":
         shutil.rmtree(directory / name)
-    for name in "shop.sql", "snapshot", "changes.tar", "dump.sh":
+    for name in "shop.sql", "snapshot", "changes.tar", "dump.sh", "increment.sh", "part.tar":
         (directory / name).unlink(missing_ok=True)
 
 
@@ -177,6 +201,8 @@ def write_job(site, name):
         options = [*options, *prepare(site, name, night)]
         if job.accepts and night == NIGHTS:
             options = [*options, "--accept-loss", job.accepts]
+        if job.prunes:
+            options = [*options, "--keep-last", "1"]
         require(back_up(site, name, options, night=night), f"night {night} of {name}")
         for path in (site.directory / name).glob(f"{site.archives(name)[-1]}*"):
             set_time(path, night)
@@ -236,7 +262,12 @@ def answers(program, stored):
         questions["remember crowded"] = (remember_gaps, "crowded")
     if pathlib.Path(stored, "cluster").exists():
         questions |= {f"{ask.__name__} cluster": (ask, "cluster") for ask in cluster_history.QUESTIONS}
-    in_namespace = (backup, remember, remember_gaps, search, stated, *cluster_history.QUESTIONS)
+    for part in cluster_objects.SAMPLES:
+        if pathlib.Path(stored, f"{part}-results").exists():
+            questions[f"remember {part}"] = (cluster_objects.remember, part)
+    if pathlib.Path(stored, interrupted_restore.PLAN).exists():
+        questions["finish restore"] = (interrupted_restore.finish, "restore")
+    without_namespace = (status, prune, audit, reuse)
 
     def answer(ask, job):
         def other_jobs(parent, names):
@@ -245,7 +276,7 @@ def answers(program, stored):
         with tempfile.TemporaryDirectory() as directory:
             shutil.copytree(stored, directory, ignore=other_jobs, dirs_exist_ok=True)
             site = Site(directory, program)
-            return None if ask in in_namespace and not site.can_enter() else ask(site, job)
+            return ask(site, job) if ask in without_namespace or site.can_enter() else None
 
     with concurrent.futures.ThreadPoolExecutor(os.cpu_count()) as pool:
         return dict(zip(questions, pool.map(lambda question: answer(*question), questions.values()), strict=True))
@@ -290,7 +321,8 @@ def audit(site, job):
     options = [*(JOBS[job].later or []), *JOBS[job].options]
     pairs = itertools.pairwise(options)
     secrets = [word for pair in pairs if pair[0] in ("--passphrase-file", "--secret-key") for word in pair]
-    return audited(*site.json("audit", job, "--at", MORNING, *secrets))
+    severities = [option for option in options if option.startswith("--severity=")]
+    return audited(*site.json("audit", job, "--at", MORNING, *secrets, *severities))
 
 
 def backup(site, job):

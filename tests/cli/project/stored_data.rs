@@ -1,5 +1,5 @@
 //! Today's types must hold everything that released versions have stored. Most fields have a default, so a renamed
-//! field would otherwise be dropped without an error. `tests/stored/histories.py` describes the data.
+//! field would otherwise be dropped without an error. `tests/stored/check.py` describes the data.
 
 use std::collections::BTreeMap;
 
@@ -8,8 +8,9 @@ use serde::de::DeserializeOwned;
 use serde_json::{Value, json};
 use support::shell::Shell;
 use support::{program, root};
+use veritar_history::Census;
 use veritar_history::document::{
-    Acceptance, ArchiveDecisions, ArchiveRecord, RECEIPT_SUFFIX, Receipt, SeriesDecisions,
+    Acceptance, ArchiveDecisions, ArchiveRecord, RECEIPT_SUFFIX, Receipt, Report, SeriesDecisions,
 };
 
 /// Reads `stored` as a `T`, and checks that writing it again keeps every value. It may gain fields.
@@ -40,7 +41,7 @@ fn every_stored_field_is_read() {
         return;
     }
     let shell = Shell::new(&format!(
-        r#"for data in '{}'/tests/stored/recorded/*-histories.tar.xz; do
+        r#"for data in '{}'/tests/stored/recorded/*.tar.xz; do
                version=${{data##*/}}
                mkdir "$version"
                tar -xf "$data" -C "$version"
@@ -49,7 +50,9 @@ fn every_stored_field_is_read() {
     ));
 
     let mut counts = BTreeMap::<&str, usize>::new();
-    for path in shell.ok("find . -name '*.json'").lines() {
+    // The type of a restore's plan is private, so `tests/stored/interrupted_restore.py` tests it through the program.
+    let paths = shell.ok("find . -name '*.census' -o -name '*.json' -not -name schema.json -not -name plan.json");
+    for path in paths.lines() {
         let stored: Value = serde_json::from_slice(&shell.read(path)).unwrap();
         let kind = if path.ends_with(RECEIPT_SUFFIX) {
             assert_is_kept::<Receipt>(&stored, path);
@@ -63,11 +66,20 @@ fn every_stored_field_is_read() {
         } else if path.ends_with(ArchiveDecisions::FILE) {
             assert_is_kept::<ArchiveDecisions>(&stored, path);
             "decisions on archives"
+        } else if path.ends_with(".census") {
+            assert_is_kept::<Census>(&stored, path);
+            "censuses"
+        } else if path.ends_with("/report.json") {
+            assert_is_kept::<Report<Vec<ArchiveRecord>>>(&stored, path);
+            "reports"
+        } else if path.ends_with("/audit.json") {
+            assert_is_kept::<Vec<ArchiveRecord>>(&stored["archives"], path);
+            "audits"
         } else {
             assert_is_kept::<ArchiveRecord>(&stored["archive"], path);
             "results"
         };
         *counts.entry(kind).or_default() += 1;
     }
-    assert_eq!(counts.len(), 5, "{counts:?}");
+    assert_eq!(counts.len(), 8, "{counts:?}");
 }

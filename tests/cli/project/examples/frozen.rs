@@ -25,6 +25,7 @@ fn programs_for_an_earlier_release_still_work() {
     assert_eq!(audit_backups::audit(directory.path(), &mut io::sink()).unwrap(), Readiness::Ready);
 
     let target = directory.path().join("restored");
-    restore_files::restore(&corpus().join("kept/swarm-20.10.24.tgz"), &target, &[], &mut io::sink()).unwrap();
+    let paths = ["var/lib/docker/swarm/certificates".into()];
+    restore_files::restore(&corpus().join("kept/swarm-20.10.24.tgz"), &target, &paths, &mut io::sink()).unwrap();
     assert!(target.join("var/lib/docker/swarm/certificates/swarm-node.key").is_file());
 }
