@@ -41,8 +41,8 @@
 //!
 //! # Compatibility
 //!
-//! The documented items are stable. Only types that are `#[non_exhaustive]` or have private fields may get new fields
-//! or variants, so your struct literals and matches keep compiling. Hidden items may change in any release.
+//! Programs that follow the documentation of 0.1.2 or a later release keep working. A release breaks them only where
+//! users gain, and its changelog then gives the upgrade step. Hidden items may change in any release.
 //!
 //! # Features
 //!

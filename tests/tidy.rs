@@ -157,6 +157,7 @@ const RESTRICTED: &[(&str, &[&str])] = &[
             "backup/build.rs",
             "io/build.rs",
             "backup/encrypt/openpgp.rs",
+            "backup/command/mod.rs",
             "cli/",
             "main.rs",
             "backup/level/source_tree.rs",

@@ -3,6 +3,7 @@
 //! The input is a list of *records*, which are the JSON reports on verified archives. Results refer to an archive by
 //! its index in that list. The list can include deleted archives, whose records an earlier audit has stored.
 
+use veritar_core::code;
 use veritar_history::cluster::{AuditedArchive as _, PartKind};
 use veritar_history::document::{ArchiveRecord, Unverified};
 
@@ -47,7 +48,11 @@ impl Audit {
             let titles = titles.join(" and ");
             sentences.push(format!("The cluster was assumed to have only {titles}; use --parts if it has more."));
         }
-        if self.sets.iter().any(|set| set.scheduled_parts < set.parts.len()) && self.options.max_age.is_none() {
+        let reports_age =
+            |set: &BackupSet| set.findings.iter().any(|finding| *finding.code == code::AUDIT_TIME_UNKNOWN);
+        if self.sets.iter().any(|set| set.scheduled_parts < set.parts.len() && !reports_age(set))
+            && self.options.max_age.is_none()
+        {
             let backups =
                 if self.sets.iter().any(|set| set.scheduled_parts > 0) { "some parts" } else { "the backups" };
             sentences.push(format!("The age of {backups} was not checked; use --max-age to set a limit."));

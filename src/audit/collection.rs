@@ -236,7 +236,7 @@ impl<'a> BackupCollection<'a> {
             let packed_record = self.packed.pack(record);
             records.push(self.packed.push(packed_record)?);
         }
-        add_receipts(&mut records, &self.found.paths);
+        add_receipts(&mut records, &self.found);
         Ok(records)
     }
 
@@ -293,7 +293,7 @@ impl<'a> BackupCollection<'a> {
         verify: &mut dyn FnMut(usize) -> ArchiveRecord,
     ) -> (Vec<NewestChain>, Vec<ArchiveRecord>) {
         let mut records: Vec<ArchiveRecord> = self.found.paths.iter().map(unread_record).collect();
-        add_receipts(&mut records, &self.found.paths);
+        add_receipts(&mut records, &self.found);
 
         let mut read = BTreeSet::new();
         loop {

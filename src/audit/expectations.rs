@@ -204,7 +204,7 @@ fn audit_records(
     options: &VerifyOptions,
     items: ItemChoices,
 ) -> Audit {
-    add_receipts(&mut records, &[]);
+    add_receipts(&mut records, &veritar_verify::FoundArchives::default());
     let mut auditing = AuditOptions::at(Timestamp::now());
     auditing.grouping = grouping.clone();
     auditing.items = items;

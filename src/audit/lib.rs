@@ -104,8 +104,8 @@ pub use receipts::{SeriesMember, in_series, read_receipts};
 pub use record::is_other_file;
 pub use rehearsals::{Rehearsals, history_error, read_rehearsals};
 pub use render::{
-    AuditTextOptions, RestoreStep, audit_document, audit_schema, write_audit, write_audit_with, write_audited_archives,
-    write_restore_losses, write_restore_step,
+    AuditTextOptions, RestoreStep, audit_document, audit_schema, headline, write_audit, write_audit_with,
+    write_audited_archives, write_restore_losses, write_restore_step,
 };
 pub use results::{Catalog, CatalogEntry, JOB_FILES, OverviewSettings, Partition, ReadSettings, Results, Role, Start};
 pub use stated_checks::StatedChecks;

@@ -111,14 +111,14 @@ fn compare(
             choices,
         );
         if let Some(recorded) = &mut recorded {
-            recorded.reveal(&census);
+            recorded.reveal(census.names());
         }
     }
     let Some(recorded) = recorded else { return (own.reported().cloned().collect(), own) };
 
     // `veritar backup` has also seen the backups that retention has deleted, and knows which losses were accepted.
-    let is_accepted = |loss: &Loss| choices.accepted.iter().any(|accepted| recorded.covers(accepted, loss));
-    let mut losses: Vec<Loss> = recorded.reported().filter(|loss| !is_accepted(loss)).cloned().collect();
+    let mut losses: Vec<Loss> =
+        recorded.reported().filter(|loss| !recorded.is_covered(loss, choices)).cloned().collect();
     for loss in &mut losses {
         if let Some((_, record, _)) = with_records().rfind(|(_, record, _)| record.file_name() == loss.last.archive) {
             loss.last.archive.clone_from(&record.source);
@@ -134,7 +134,7 @@ fn compare(
         .cloned()
         .collect();
     losses.extend(further);
-    losses.sort_by_key(|loss| !loss.is_severe);
+    losses.sort_by_key(|loss| !loss.is_fault());
     (losses, *recorded)
 }
 
@@ -142,7 +142,7 @@ fn compare(
 pub(crate) fn findings(losses: &[Loss], newest: &str, series: &str, records: &[ArchiveRecord]) -> Vec<Finding> {
     let mut findings = Vec::new();
     for loss in losses.iter().take(MAX_NAMED) {
-        let mut finding = loss.finding(newest, series).with_severity(if loss.is_severe {
+        let mut finding = loss.finding(newest, series).with_severity(if loss.is_fault() {
             Severity::Error
         } else {
             Severity::Warning

@@ -1,50 +1,21 @@
-//! Defines the verdict of an audit, and repeats the findings of archives that explain it.
+//! Derives the verdict of an audit, and repeats the findings of archives that explain it.
 
 use std::collections::BTreeSet;
-use std::fmt;
 
 use veritar_core::code::{self, OnError, Severity};
 use veritar_core::{Finding, Location, is_skipped_check};
+pub use veritar_history::Readiness;
 use veritar_history::document;
 
-/// The verdict on one or several clusters or series. A worse verdict compares as greater.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash)]
-#[non_exhaustive]
-pub enum Readiness {
-    /// The data can be restored, as far as its backups can show.
-    Ready,
-    /// The audit could not decide, for example because a passphrase is missing.
-    Undecided,
-    /// A restore would fail or lose data.
-    NotReady,
-}
-
-impl Readiness {
-    /// Returns the identifier used in JSON.
-    pub fn as_str(self) -> &'static str {
-        match self {
-            Self::Ready => "ready",
-            Self::Undecided => "undecided",
-            Self::NotReady => "not-ready",
-        }
-    }
-
-    /// Returns the verdict that the worst of `findings` leads to.
-    pub(crate) fn of<'a>(findings: impl IntoIterator<Item = &'a Finding>, fail_on_warning: bool) -> Self {
-        let of_finding = |finding: &Finding| match (finding.severity, finding.code.on_error) {
-            (Severity::Error, OnError::Fail) => Self::NotReady,
-            (Severity::Error, OnError::Inconclusive) => Self::Undecided,
-            (Severity::Warning, _) if fail_on_warning => Self::NotReady,
-            _ => Self::Ready,
-        };
-        findings.into_iter().map(of_finding).max().unwrap_or(Self::Ready)
-    }
-}
-
-impl fmt::Display for Readiness {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.pad(self.as_str())
-    }
+/// Returns the verdict that the worst of `findings` leads to.
+pub(crate) fn readiness_of<'a>(findings: impl IntoIterator<Item = &'a Finding>, fail_on_warning: bool) -> Readiness {
+    let of_finding = |finding: &Finding| match (finding.severity, finding.code.on_error) {
+        (Severity::Error, OnError::Fail) => Readiness::NotReady,
+        (Severity::Error, OnError::Inconclusive) => Readiness::Undecided,
+        (Severity::Warning, _) if fail_on_warning => Readiness::NotReady,
+        _ => Readiness::Ready,
+    };
+    findings.into_iter().map(of_finding).max().unwrap_or(Readiness::Ready)
 }
 
 /// The audit repeats at most this many errors of an archive, and as many warnings. The archive's own report lists all

@@ -6,16 +6,15 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use jiff::Timestamp;
-use serde::de::DeserializeOwned;
 use veritar_core::parent_path_str;
 use veritar_history::cluster::AuditedArchive as _;
 use veritar_history::document::{
-    ArchiveDecisions, ArchiveRecord, Jobs, Overall, Receipt, ReceiptSummary, SeriesDecisions, parse_json,
+    ArchiveRecord, Jobs, Overall, Receipt, ReceiptSummary, SeriesDecisions, SeriesId, parse_json,
 };
 use veritar_history::{BackupFile, BackupSeries, BackupTime, DatedBackup, Grouping, name_before_rejection};
 use veritar_io::{ArchivePath, map_in_parallel};
 use veritar_steps::flaws;
-use veritar_verify::{RECORD_BYTES, sidecar_receipt};
+use veritar_verify::{FoundArchives, RECORD_BYTES, sidecar_receipt};
 
 use crate::observations::SkippedFile;
 
@@ -26,7 +25,8 @@ const PARALLEL_REQUESTS: usize = 16;
 fn read_receipt(archive: &ArchivePath) -> Option<Receipt> {
     let mut receipt = sidecar_receipt(archive)?;
     // These fields take 4 KB per receipt, and thousands of receipts are in memory at once.
-    if !receipt.has_accepted_size_ratio() {
+    let shows_level_in_report = receipt.chain.is_none() && receipt.is_incremental();
+    if !receipt.has_accepted_size_ratio() && !shows_level_in_report {
         receipt.report = None;
     }
     receipt.digests = BTreeMap::new();
@@ -39,73 +39,134 @@ fn read_receipt(archive: &ArchivePath) -> Option<Receipt> {
 
 /// Reads the receipt of each archive, and applies the user's decisions about series, such as that one has ended.
 pub fn read_receipts(archives: &[ArchivePath]) -> Vec<Option<ReceiptSummary>> {
+    read_with_missing(archives, archives.len(), &[])
+}
+
+/// Like [`read_receipts`], if only the first `existing` archives are there, and the others have left their receipts.
+/// `failure_reports` are those of the runs that have left no archive.
+fn read_with_missing(
+    archives: &[ArchivePath],
+    existing: usize,
+    failure_reports: &[ArchivePath],
+) -> Vec<Option<ReceiptSummary>> {
+    let failures = read_failures(failure_reports);
     // Without a box, each archive would take over 2 KB here even if it has no receipt.
     let receipts = map_in_parallel(archives, PARALLEL_REQUESTS, |archive| read_receipt(archive).map(Box::new));
 
     // The decisions are stored per directory, so the receipts are grouped in the same way.
-    let mut by_directory = BTreeMap::<String, Vec<(usize, &Receipt)>>::new();
-    for (index, (archive, receipt)) in archives.iter().zip(&receipts).enumerate() {
+    let mut by_directory = BTreeMap::<String, Vec<(Box<Receipt>, usize)>>::new();
+    for (index, (archive, receipt)) in archives.iter().zip(receipts).enumerate() {
         let Some(receipt) = receipt else { continue };
-        let directory = parent_path_str(&archive.name()).to_owned();
-        by_directory.entry(directory).or_default().push((index, receipt));
+        by_directory.entry(parent_path_str(&archive.name()).to_owned()).or_default().push((receipt, index));
     }
 
-    let mut summaries = vec![None; archives.len()];
-    for indexed_receipts in by_directory.into_values() {
-        let (indexes, receipts): (Vec<usize>, Vec<&Receipt>) = indexed_receipts.into_iter().unzip();
-        let Some(archive) = indexes.first().and_then(|index| archives.get(*index)) else { continue };
+    let mut summaries = vec![None; existing];
+    for (directory, receipts) in by_directory {
+        let failures = failures.get(&directory).map_or(&[][..], Vec::as_slice);
+        let Some(archive) = receipts.first().and_then(|(_, index)| archives.get(*index)) else { continue };
         let decisions = read_decisions(archive);
-        for (index, summary) in indexes.into_iter().zip(summarize_directory(&receipts, &decisions)) {
-            if let Some(slot) = summaries.get_mut(index) {
-                *slot = Some(summary);
+        let all_series = decisions.form_series(receipts);
+        for (id, series) in &all_series {
+            let name = name_of_series(id, all_series.keys());
+            for (index, summary) in summarize_series(series, existing, failures, id, &decisions) {
+                summaries[index] = Some(ReceiptSummary { series: name.clone(), ..summary });
             }
         }
     }
     summaries
 }
 
-/// Summarises the receipts of one directory. If several hosts or machines use the same series name, each gets a series
-/// of its own, such as `swarm (host node1)`.
-fn summarize_directory(receipts: &[&Receipt], decisions: &SeriesDecisions) -> Vec<ReceiptSummary> {
-    let ids = decisions.ids(receipts.iter().copied());
-    let mut summaries = Vec::with_capacity(receipts.len());
-    let mut jobs = BTreeMap::new();
-    for (receipt, id) in receipts.iter().zip(&ids) {
-        let mut decided = (*receipt).clone();
-        decisions.archives.apply_to(&mut decided);
-        let mut summary = ReceiptSummary::from(decided);
-        // A backup that was made after the end of its series does not count as ended.
-        summary.ended = decisions.on(&id.name).ended.is_some_and(|ended| receipt.created <= ended);
+/// If several hosts or machines use the same series name, each gets a series of its own, such as `swarm (host node1)`.
+fn name_of_series<'a>(id: &SeriesId, mut all: impl Iterator<Item = &'a SeriesId>) -> String {
+    match (&id.host, &id.machine) {
+        (Some(host), _) => format!("{} (host {host})", id.name),
+        (None, Some(machine)) if all.any(|other| other.name == id.name && other.machine != id.machine) => {
+            format!("{} (machine {machine})", id.name)
+        }
+        (None, _) => id.name.clone(),
+    }
+}
+
+/// Summarises the receipts of one series whose indexes are below `existing`.
+fn summarize_series(
+    series: &[(Box<Receipt>, usize)],
+    existing: usize,
+    failures: &[Receipt],
+    id: &SeriesId,
+    decisions: &SeriesDecisions,
+) -> Vec<(usize, ReceiptSummary)> {
+    let receipts = || series.iter().map(|(receipt, _)| &**receipt);
+    let jobs = Jobs::of(receipts());
+
+    let is_expected = |receipt: &Receipt| {
+        receipt.has_passed()
+            && !decisions.has_ended(receipt)
+            && !decisions.archives.is_expired(&receipt.archive, receipt.created)
+    };
+    let missing = series.iter().filter(|(receipt, index)| *index >= existing && is_expected(receipt));
+    let mut missing: Vec<&Receipt> = missing.map(|(receipt, _)| &**receipt).collect();
+    missing.sort_by_key(|receipt| receipt.order_in_series());
+    let last_missing: BTreeMap<_, _> = missing.into_iter().map(|receipt| (jobs.series_job(receipt), receipt)).collect();
+
+    let mut summaries = Vec::new();
+    for (receipt, index) in series.iter().filter(|(_, index)| *index < existing) {
+        let mut summary = ReceiptSummary::from((**receipt).clone());
+        summary.ended = decisions.has_ended(receipt);
         summary.former_series = (receipt.family != id.name).then(|| receipt.family.clone());
-        let in_series = || receipts.iter().zip(&ids).filter(|(_, other)| *other == id).map(|(other, _)| *other);
-        summary.job = jobs.entry(id).or_insert_with(|| Jobs::of(in_series())).series_job(receipt);
-        summary.competing_archive = decisions.competitor(receipt, in_series()).map(|other| other.archive.clone());
-        let is_name_used_by_other_machine =
-            ids.iter().any(|other| other.name == id.name && other.machine != id.machine);
-        summary.series = match (&id.host, &id.machine) {
-            (Some(host), _) => format!("{} (host {host})", id.name),
-            (None, Some(machine)) if is_name_used_by_other_machine => format!("{} (machine {machine})", id.name),
-            (None, _) => id.name.clone(),
-        };
-        summaries.push(summary);
+        summary.job = jobs.series_job(receipt);
+        summary.competing_archive = decisions.competitor(receipt, receipts()).map(|other| other.archive.clone());
+        summary.damage = decisions.archives.damaged.get(&receipt.archive).copied().map(Box::new);
+
+        let vanished = last_missing.get(&summary.job).filter(|last| last.is_after(receipt));
+        summary.vanished_successor = vanished.map(|last| last.archive.as_str().into());
+        // A run that has passed resolves the failures before it, even if its archive is gone.
+        let last_success = vanished.copied().unwrap_or(receipt);
+        let later_failures = failures.iter().filter(|failure| is_failure_after(failure, last_success, decisions));
+        summary.failed_successor = later_failures.map(|failure| failure.created).max();
+        summaries.push((*index, summary));
     }
     summaries
+}
+
+/// Reads the reports on failed runs, and groups them by directory. `veritar status` names those that are invalid.
+fn read_failures(reports: &[ArchivePath]) -> BTreeMap<String, Vec<Receipt>> {
+    let read = |report: &ArchivePath| {
+        let mut failure: Receipt = parse_json(&read_sidecar(report, report.file_name()?)?).ok()?;
+        failure.report = None;
+        Some(Box::new(failure))
+    };
+    let mut by_directory = BTreeMap::<String, Vec<Receipt>>::new();
+    for (report, failure) in reports.iter().zip(map_in_parallel(reports, PARALLEL_REQUESTS, read)) {
+        let directory = parent_path_str(&report.name()).to_owned();
+        by_directory.entry(directory).or_default().extend(failure.map(|failure| *failure));
+    }
+    by_directory
+}
+
+/// Whether `failure` is a later run of the job that made `success`. If it names no series, it counts for all series of
+/// its product on its machine.
+fn is_failure_after(failure: &Receipt, success: &Receipt, decisions: &SeriesDecisions) -> bool {
+    let machines = failure.machine.as_ref().zip(success.machine.as_ref());
+    let is_of_series = failure.product == success.product
+        && machines.is_none_or(|(failed, other)| failed.id == other.id)
+        && (failure.family.is_empty()
+            || decisions.current_name(&failure.family) == decisions.current_name(&success.family));
+    let is_of_job = (failure.plan_entry.is_none() || failure.plan_entry == success.plan_entry)
+        && !Jobs::are_separate(failure, success);
+    is_of_series && is_of_job && failure.is_after(success) && !decisions.has_ended(success)
 }
 
 /// Reads the user's decisions about the series in the directory of an archive. A damaged file is ignored here, because
 /// `veritar status` reports it.
 fn read_decisions(archive: &ArchivePath) -> SeriesDecisions {
-    let mut decisions: SeriesDecisions = parse_sidecar(archive, SeriesDecisions::FILE).unwrap_or_default();
-    decisions.add_acceptances(parse_sidecar(archive, SeriesDecisions::ACCEPTANCES_FILE).unwrap_or_default());
-    decisions.archives = parse_sidecar(archive, ArchiveDecisions::FILE).unwrap_or_default();
-    decisions
+    SeriesDecisions::load(|name| Ok(read_sidecar(archive, name)), |_, _| ()).unwrap_or_default()
 }
 
-/// Parses the JSON file `name` in the directory of an archive.
-fn parse_sidecar<T: DeserializeOwned>(archive: &ArchivePath, name: &str) -> Option<T> {
+/// Reads the file `name` in the directory of an archive.
+fn read_sidecar(archive: &ArchivePath, name: &str) -> Option<Vec<u8>> {
     let file = archive.with_file_name(name).filter(|file| !file.is_missing())?;
-    let (_, json) = file.read_if_exists(RECORD_BYTES).ok()??;
-    parse_json(&json).ok()
+    let (_, content) = file.read_if_exists(RECORD_BYTES).ok()??;
+    Some(content.to_vec())
 }
 
 /// An archive in a series, with the facts that are known without reading it.
@@ -183,8 +244,8 @@ pub(crate) fn ended_and_deleted(records: &[ArchiveRecord]) -> BTreeSet<String> {
 pub(crate) fn ended_and_rejected(skipped: &[SkippedFile]) -> BTreeSet<String> {
     let has_ended = |file: &SkippedFile| {
         let archive = ArchivePath::from_report_source(&file.path);
-        let report: Receipt = parse_sidecar(&archive, &format!("{}.json", archive.file_name()?))?;
-        summarize_directory(&[&report], &read_decisions(&archive)).pop().map(|summary| summary.ended)
+        let report: Receipt = parse_json(&read_sidecar(&archive, &format!("{}.json", archive.file_name()?))?).ok()?;
+        Some(read_decisions(&archive).has_ended(&report))
     };
     let rejected = skipped.iter().filter(|file| name_before_rejection(&file.path).is_some());
     rejected.filter(|file| has_ended(file) == Some(true)).map(|file| file.path.clone()).collect()
@@ -192,16 +253,18 @@ pub(crate) fn ended_and_rejected(skipped: &[SkippedFile]) -> BTreeSet<String> {
 
 /// Adds the receipts to the records.
 ///
-/// `found` holds the paths that the search for archives returned. For an object store, such a path remembers the
-/// listing of its directory. Reusing it saves the request that asks whether a receipt exists.
-pub(crate) fn add_receipts(records: &mut [ArchiveRecord], found: &[ArchivePath]) {
-    let found: BTreeMap<String, &ArchivePath> = found.iter().map(|path| (path.name(), path)).collect();
-    let path = |record: &ArchiveRecord| match found.get(&record.source) {
+/// For an object store, a path that the search has `found` remembers the listing of its directory. Reusing it saves the
+/// request that asks whether a receipt exists.
+pub(crate) fn add_receipts(records: &mut [ArchiveRecord], found: &FoundArchives) {
+    let missing = found.with_only_receipt.iter().filter(|archive| !archive.exists()).cloned();
+    let by_name: BTreeMap<String, &ArchivePath> = found.paths.iter().map(|path| (path.name(), path)).collect();
+    let path = |record: &ArchiveRecord| match by_name.get(&record.source) {
         Some(&path) => path.clone(),
         None => ArchivePath::from_report_source(&record.source),
     };
-    let paths: Vec<ArchivePath> = records.iter().map(path).collect();
-    for (record, receipt) in records.iter_mut().zip(read_receipts(&paths)) {
+    let paths: Vec<ArchivePath> = records.iter().map(path).chain(missing).collect();
+    let receipts = read_with_missing(&paths, records.len(), &found.failure_reports);
+    for (record, receipt) in records.iter_mut().zip(receipts) {
         if receipt.is_some() {
             record.receipt = receipt;
         }

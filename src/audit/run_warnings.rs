@@ -18,6 +18,10 @@ pub(crate) fn run_warnings(
     let name = name_of(record);
     let (mut warnings, mut changed_files) = (Vec::new(), Vec::new());
     for finding in record.receipt.iter().flat_map(|receipt| &receipt.data_findings) {
+        // The judgement of the series reports these.
+        if finding.is_torn {
+            continue;
+        }
         if finding.code == RunCode::FileChanged {
             changed_files.push(finding.subject());
             continue;

@@ -17,7 +17,7 @@ use veritar_verify::NamePattern;
 use crate::context::BackupContext;
 use crate::error::BackupError;
 use crate::naming::{command_series, dated_archive_name};
-use crate::product::{Inspection, PlannedStep, Product, ProductReport};
+use crate::product::{Consistency, Inspection, PlannedStep, Product, ProductReport};
 use crate::product_file::{self, check_target, id_at};
 use crate::publish::Target;
 
@@ -146,7 +146,7 @@ impl Tree<'_> {
             );
             report.warnings.push(RunFinding::new(RunCode::FileSkipped, path, message));
         }
-        report.add_packed(&summary);
+        report.add_packed(&summary, Consistency::Unchanged);
         report.facts.extend((!excluded.is_empty()).then(|| ("excluded", excluded.len().to_string())));
         Ok(report)
     }

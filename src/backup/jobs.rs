@@ -33,19 +33,24 @@ pub fn join_job(
     let wider = jobs.last_backups().iter().find(|last| receipt.follows(last) && !receipt.covers(last));
     match wider {
         Some(other) if is_first_run && receipt.is_of_other_database(other) => {
+            // The command may dump the wrong database, so its size is compared until the other job runs again.
+            receipt.inherit_sizes(&series.peers(other));
             receipt.add_warning(RunFinding::retention(format!("other database than {}", other.archive), format!(
                 "this seems to be a dump of another database than {}, so it does not replace that archive; check the \
              command, and give each database its own --name",
                 escaped_short(other.archive.as_bytes())
             )))
         }
-        Some(wider) if is_first_run => receipt.add_warning(RunFinding::retention(format!("narrower than {}", wider.archive), format!(
-            "this backup leaves out {}, so veritar keeps {}; if the change is intended and lasting, run \
+        Some(wider) if is_first_run => receipt.add_warning(RunFinding::retention(
+            format!("narrower than {}", wider.archive),
+            format!(
+                "this backup leaves out {}, so veritar keeps {}; if the change is intended and lasting, run \
              `{}`; if these are two jobs, nothing needs to be done",
-            receipt.describe_omissions(wider),
-            escaped_short(wider.archive.as_bytes()),
-PrintedCommand::new("series").path(directory).option("--accept", &series.id.name)
-        ))),
+                receipt.describe_omissions(wider),
+                escaped_short(wider.archive.as_bytes()),
+                PrintedCommand::new("series").path(directory).option("--accept", &series.id.name)
+            ),
+        )),
         _ => receipt.inherit_sizes(&series.peers(receipt)),
     }
 }

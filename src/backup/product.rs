@@ -79,6 +79,16 @@ pub trait Product: Send {
     fn clean_up(&mut self, _context: &BackupContext, _is_published: bool) -> ProductReport {
         ProductReport::default()
     }
+
+    /// Whether the files of a failed backup can only be removed once its failed archive has been kept.
+    fn waits_for_failed_archive(&self) -> bool {
+        false
+    }
+
+    /// Like [`clean_up`](Self::clean_up), after a failed archive has been kept with all that the product wrote.
+    fn clean_up_after_keeping(&mut self, context: &BackupContext) -> ProductReport {
+        self.clean_up(context, false)
+    }
 }
 
 /// The result of [`Product::inspect`].
@@ -115,6 +125,8 @@ pub struct Inspection {
     pub named_paths: Vec<Vec<u8>>,
     /// The way in which the command makes incremental backups, if it says so.
     pub incremental_mode: Option<IncrementalMode>,
+    /// Whether a command of the user chooses the data, and may choose only the latest changes.
+    pub may_select_changes: bool,
     /// The value of `--newer`, if the command always gives that option to tar.
     pub newer_than: Option<String>,
     /// The files that the command may read on this machine.
@@ -171,18 +183,23 @@ pub struct ProductReport {
     pub warnings: Vec<RunFinding>,
     /// Whether veritar has packed the archive from files.
     pub is_packed: bool,
+    /// The failure of the command that has written the packed files. The archive is then only kept as a failed one.
+    pub failure: Option<BackupError>,
 }
 
 impl ProductReport {
     /// Adds the number of members, and a warning for each skipped or changed file.
-    pub(crate) fn add_packed(&mut self, packed: &PackSummary) {
+    pub(crate) fn add_packed(&mut self, packed: &PackSummary, consistency: Consistency) {
         self.facts.push(("members", packed.members.to_string()));
         self.is_packed = true;
         let skipped = packed.skipped.iter().map(|file| {
             let path = escaped_short(&file.path);
             RunFinding::new(RunCode::FileSkipped, &path, format!("{path}: {}", file.reason))
         });
-        let mut findings: Vec<RunFinding> = skipped.chain(packed.changed.iter().map(change_finding)).collect();
+        let changed = packed.changed.iter().map(|file| change_finding(file, consistency));
+        let mut findings: Vec<RunFinding> = skipped.chain(changed).collect();
+        // Each torn file needs a decision, so all of them are listed.
+        self.warnings.extend(findings.extract_if(.., |finding| finding.is_torn && !finding.is_note));
         findings.sort_by_key(|finding| (finding.is_note, finding.code));
         let unlisted = findings.iter().skip(MAX_LISTED_FILES).filter(|finding| !finding.is_note).count();
         self.warnings.extend(findings.into_iter().take(MAX_LISTED_FILES));
@@ -193,15 +210,25 @@ impl ProductReport {
     }
 }
 
-fn change_finding(file: &ChangedFile) -> RunFinding {
+/// Says what shows that the packed files fit together.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(crate) enum Consistency {
+    /// Only that none of them was rewritten while it was read.
+    Unchanged,
+    /// The rules of the product, which check its own checksums.
+    Verified,
+}
+
+fn change_finding(file: &ChangedFile, consistency: Consistency) -> RunFinding {
     let code = match file.change {
-        FileChange::Modified | FileChange::Size { .. } => RunCode::FileChanged,
+        FileChange::Rewritten | FileChange::Touched | FileChange::Size { .. } => RunCode::FileChanged,
         FileChange::Gone | FileChange::Entries => RunCode::FileSkipped,
         FileChange::Removed => RunCode::Advice,
     };
     let path = escaped_short(&file.path);
     let mut finding = RunFinding::new(code, &path, format!("{path} {}", file.change));
-    // Logs and caches change all the time, and the part of a log that was read is consistent.
-    finding.is_note = is_volatile_path(&file.path);
+    let has_consistent_copy = matches!(file.change, FileChange::Touched | FileChange::Size { .. });
+    finding.is_note = has_consistent_copy || is_volatile_path(&file.path);
+    finding.is_torn = file.change == FileChange::Rewritten && consistency == Consistency::Unchanged;
     finding
 }

@@ -1665,9 +1665,9 @@ codes! {
         "A real restore from this archive would also fail, lose data, or take too long.",
         "Run `veritar rehearse` on the archive to see the cause. Then rehearse an earlier backup, and keep that backup as well as this one.";
     AUDIT_TIME_UNKNOWN = "audit/time-unknown", Unchecked, Warning, Inconclusive,
-        "the time of a backup is unknown",
+        "the time of a backup, or the limit for its age, is unknown",
         "veritar cannot check whether this backup is recent. In a cluster, it also cannot check whether the backups of all parts were taken at about the same time.",
-        "Put the date in the file name, as in `dtr-2026-12-21.tar`.";
+        "Put the date in the file name, as in `dtr-2026-12-21.tar`. If the directory shows no schedule, use `--max-age`.";
     AUDIT_WRONG_ORDER = "audit/wrong-order", Advice, Warning, Fail,
         "the backups were taken in the wrong order",
         "The parts refer to each other. For example, the DTR metadata refers to the users of UCP. Changes between the backups can leave such references without a target.",
@@ -1721,7 +1721,7 @@ codes! {
         "A restore needs the product version that wrote the backup.",
         "Find out now which version was running when the backup was taken.";
     AUDIT_NEWEST_FAILED = "audit/newest-failed", Incomplete, Error, Fail,
-        "the newest backup of a series does not pass",
+        "the newest backup of a series does not pass, or is gone",
         "A restore must use an older backup, and loses all changes that were made after that backup.",
         "Run the backup again. To see all findings, run `veritar verify` on the archive.";
     AUDIT_NEWEST_UNCHECKED = "audit/newest-unchecked", Unchecked, Error, Inconclusive,
@@ -1758,7 +1758,7 @@ codes! {
         "Put the missing archive back, or make a full backup.";
     AUDIT_CHANGED_FILE = "audit/changed-file", Flawed, Warning, Fail,
         "a file changed while the backup read it",
-        "The archive is intact, but may have a mixture of the old and the new content of that file.",
+        "The archive is intact, but may have a mixture of the old and the new content of that file. It is an error if the file was proved to be rewritten.",
         "Back up a snapshot or a dump instead, or stop the program that writes the file. If the file does not matter, exclude it.";
     AUDIT_UNCHECKED_WRITER = "audit/unchecked-writer", Incomplete, Warning, Fail,
         "the backup command left a background process",
@@ -1865,11 +1865,11 @@ codes! {
         "Keep the last archive that has it, and check the backup job. If the change is intended, use `--accept-loss NAME`.";
     LOSS_TABLE = "loss/table", Incomplete, Warning, Fail,
         "a table of the earlier backups is missing or almost empty",
-        "The rows may have been deleted by accident, or the dump may now leave them out. A migration has the same effect.",
+        "The rows may have been deleted by accident, or the dump may now leave them out. A migration has the same effect. It is an error if a large table that had never halved is now empty.",
         "Keep the last archive that has it, and check the database. If the change is intended, use `--accept-loss NAME`.";
     LOSS_DIRECTORY = "loss/directory", Incomplete, Warning, Fail,
-        "a directory or inner archive of the earlier backups is missing or almost empty",
-        "Typical causes are a volume that was not mounted, a new exclusion, or a directory that became a symbolic link.",
+        "a directory or inner archive of the earlier backups is missing, almost empty or scrambled",
+        "Typical causes are a volume that was not mounted, a new exclusion, or a directory that became a symbolic link. It is an error if the files look encrypted, or if a directory that had never halved is now empty.",
         "Keep the last archive that has it, and check the backup job. If the change is intended, use `--accept-loss NAME`.";
     LOSS_FILE = "loss/file", Incomplete, Warning, Fail,
         "a key, a file of settings, or a file that was named for the backup is missing or almost empty",

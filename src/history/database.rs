@@ -145,7 +145,7 @@ const FORMATS: [(DatabaseKind, &str, Option<SingleFile>); 9] = [
 
 /// Whether a rule set describes only files or one database, and no product that has a restore procedure of its own.
 pub fn is_generic_rule_set(id: &str) -> bool {
-    matches!(id, "none" | "bbolt") || FORMATS.iter().any(|(_, rule_set, _)| *rule_set == id)
+    matches!(id, "none" | "bbolt" | "git-bundle") || FORMATS.iter().any(|(_, rule_set, _)| *rule_set == id)
 }
 
 impl DatabaseKind {

@@ -12,7 +12,8 @@
 //! - A [`Census`] has the totals of the main directories, databases and tables of one backup. A [`Baseline`] is what
 //!   the earlier censuses lead veritar to expect.
 //! - A [`Profile`] describes its single files: a sample of all, and a list of its keys and settings.
-//! - A *series* consists of the successive backups of one source, such as the nightly dumps of one database.
+//! - A *series* consists of the successive backups of one source, such as the nightly dumps of one database. Its
+//!   [`judgement`] says whether it is ready to restore from.
 //!
 //! # Example
 //!
@@ -35,20 +36,25 @@ mod fields;
 pub mod document;
 mod database;
 mod facts;
+pub mod judgement;
 mod level;
 mod loss;
 mod order;
+mod part;
+mod readiness;
 mod series;
 mod size;
 mod text_or_bytes;
+mod trend;
 mod undated_path;
 
 pub use backup_time::{BackupTime, TimeSource};
-pub use baseline::{AcceptedLoss, Baseline, ItemChoices, Loss, Sighting};
+pub use baseline::{AcceptedLoss, Baseline, ItemChoices, Loss, LossCause, Sighting};
 pub use census::{
     Census, CensusTaker, DatabaseSize, EssentialFile, Essentials, FileVersion, HashedPath, Item, ItemKind, ObjectKind,
-    Overlap, Profile, ProfileDirectory, ProfileLink, ProfileTaker, Sample, SampledFile, SharedDirectory, SwarmCounts,
-    TagCounts, TopDirectory, Unreadable, is_volatile_database_path, is_volatile_path, stable_path,
+    Overlap, Profile, ProfileDirectory, ProfileLink, ProfileTaker, SCRAMBLED_TEST_BYTES, Sample, SampledFile,
+    SharedDirectory, SwarmCounts, TagCounts, TopDirectory, Unreadable, is_scrambled, is_volatile_database_path,
+    is_volatile_path, stable_path,
 };
 pub use facts::{
     AgeRule, ChainLink, DuplicityChain, Facts, FileHashes, INTERLOCK_CONFIG, InnerSnapshotArchive,
@@ -60,6 +66,7 @@ pub use fields::Level;
 pub use level::{Absence, ArchivedFiles, DirectoryTime, MemberHashes, PathSample, looks_full};
 pub use loss::LossEvidence;
 pub use order::{CLOCK_TOLERANCE, SeriesPosition, in_order, longest_ascent, plausible_times};
+pub use readiness::Readiness;
 pub use series::{
     AgeLimit, AgeOrigin, BackupFile, BackupSeries, DatedBackup, FilePattern, GroupRule, Grouping, MaxAge, Schedule,
     SeriesTable, SeriesTables, Strays, Weekdays, date_in, directory_words, final_path, had_series_name,
@@ -67,3 +74,4 @@ pub use series::{
     split_suffix, strays, words_of,
 };
 pub use size::{BackupSize, SizeChange, is_much_smaller, usual_size};
+pub use trend::{FindDrop, Shrinkage, Trend, TrendStep};

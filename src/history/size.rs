@@ -1,4 +1,9 @@
-//! Decides whether a backup has shrunk. `backup`, `status`, `prune` and `audit` all ask here.
+//! Compares the sizes of two backups.
+//!
+//! The doc comments of the types that derive `JsonSchema` become the descriptions in the published schemas.
+
+use schemars::JsonSchema;
+use serde::{Deserialize, Serialize};
 
 /// The number of earlier backups that show what size is usual.
 pub(crate) const MAX_COMPARED: usize = 9;
@@ -7,11 +12,12 @@ pub(crate) const MAX_COMPARED: usize = 9;
 const MIN_STABLE_DIVISOR: u64 = 100;
 
 /// The size of the content of a backup, before compression.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 pub struct BackupSize {
     /// All of the content.
     pub content: u64,
     /// The content without caches, logs, sessions and queues, if that is known.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
     pub stable: Option<u64>,
 }
 

@@ -11,10 +11,6 @@ const MIN_DATE_DIGITS: usize = 6;
 pub(crate) struct UndatedPath(Vec<u8>);
 
 impl UndatedPath {
-    pub(crate) fn as_bytes(&self) -> &[u8] {
-        &self.0
-    }
-
     pub(crate) fn of(path: &[u8]) -> Self {
         let words = || path.chunk_by(|left, right| left.is_ascii_alphanumeric() == right.is_ascii_alphanumeric());
         let digits = path.iter().filter(|byte| byte.is_ascii_digit()).count();

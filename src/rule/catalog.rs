@@ -27,7 +27,7 @@ macro_rules! files {
 /// The name and text of every built-in rule file, in alphabetical order.
 pub const BUILT_IN_FILES: &[(&str, &str)] = files! {
     "barman", "bbolt", "docker-archive", "docker-save", "dtr-2.0", "dtr-2.1", "dtr-2.10", "dtr-2.2", "dtr-2.9", "dtr-images-id",
-    "dtr-images", "dtr", "duplicati", "duplicity", "etcd-backup-restore", "etcd-data", "etcd-snapshot", "gitlab-settings", "gitlab", "harbor-settings", "hashicorp", "home-assistant-partial",
+    "dtr-images", "dtr", "duplicati", "duplicity", "etcd-backup-restore", "etcd-data", "etcd-snapshot", "git-bundle", "gitlab-settings", "gitlab", "harbor-settings", "hashicorp", "home-assistant-partial",
     "home-assistant-protected", "home-assistant", "k0s", "k3s-snapshots", "k3s", "mke-4", "msr-3", "msr-4-velero", "msr-4", "mydumper", "none",
     "oci-layout", "openshift-resources", "openshift", "pgbackrest", "postgres-custom", "postgres-data", "postgres-dump",
     "postgres-part", "postgres", "redis", "registry", "skopeo-dir", "sql-dump", "sqlite", "swarm-legacy", "swarm-node", "swarm-worker",
@@ -44,7 +44,9 @@ pub fn built_in_rules() -> &'static [Arc<RuleSet>] {
 
 /// Returns the rule sets for single files, such as SQL dumps. Such a file is treated as an archive with one member.
 pub fn single_file_rules() -> impl Iterator<Item = &'static Arc<RuleSet>> {
-    ["bbolt", "etcd-snapshot", "postgres-custom", "redis", "sql-dump", "sqlite"].into_iter().filter_map(find_built_in)
+    ["bbolt", "etcd-snapshot", "git-bundle", "postgres-custom", "redis", "sql-dump", "sqlite"]
+        .into_iter()
+        .filter_map(find_built_in)
 }
 
 /// Returns whether a built-in rule set exists for `product`.

@@ -13,6 +13,7 @@ use veritar_core::{
     Area, CappedFindings, Finding, FindingCounts, Location, SkippedCheck, escaped_short, shell_quoted, sort_by_location,
 };
 use veritar_envelope::Format;
+use veritar_history::cluster::PartKind;
 use veritar_history::document::is_generic_rule_set;
 use veritar_history::{AgeRule, ChainLink, Facts, RequestedFiles, SizeRule};
 use veritar_io::ArchivePath;
@@ -212,6 +213,10 @@ impl ReadArchive {
         let parts = split.into_iter().flat_map(|split| split.parts());
         let (databases, other_databases) =
             format.map(|format| verified.databases.into_reported(&evaluation.rule_sets, format)).unwrap_or_default();
+        let is_part = evaluation.rule_sets.iter().any(|set| PartKind::of_product(&set.product).is_some());
+        if is_part && let Some(census) = &mut structure.census {
+            census.leave_to_product();
+        }
         let Evaluation { has_only_vendor_check, skips_product_rules, .. } = evaluation;
         let facts =
             Facts { losses, harmless, other_databases, has_only_vendor_check, skips_product_rules, ..structure };

@@ -28,6 +28,11 @@ impl SecretMembers {
         self.scanner.begin(bytes);
     }
 
+    /// Returns the path of the current member.
+    pub(crate) fn path(&self) -> &[u8] {
+        &self.path
+    }
+
     pub(crate) fn data(&mut self, bytes: &[u8]) {
         if !self.is_skipped {
             self.scanner.update(bytes);

@@ -660,10 +660,13 @@ fn files_of_other_kinds_are_no_parts() {
 fn damage_does_not_hide_that_a_part_exists() {
     let (swarm, ucp) = (packed(&swarm::manager()), encrypted(&ucp(CLUSTER, "3.4.5", SWARM_TIME + 10 * MINUTE)));
     let cut = &ucp[..ucp.len() / 2];
-    for damaged in [cut, &ucp, b""] {
-        let files: [(&str, &[u8]); 2] = [("swarm.tgz", &swarm), ("backup.tar.gpg", damaged)];
-        assert_eq!(verdict_on(&files, &[]).0, "undecided", "{} bytes", damaged.len());
-        assert_eq!(verdict_on(&files, &["--parts", "swarm"]).0, "ready");
+    // Without the passphrase, nobody knows what the intact archive contains.
+    for (content, verdict, with_parts) in
+        [(cut, "not-ready", "not-ready"), (b"", "not-ready", "not-ready"), (&ucp, "undecided", "ready")]
+    {
+        let files: [(&str, &[u8]); 2] = [("swarm.tgz", &swarm), ("backup.tar.gpg", content)];
+        assert_eq!(verdict_on(&files, &[]).0, verdict, "{} bytes", content.len());
+        assert_eq!(verdict_on(&files, &["--parts", "swarm"]).0, with_parts, "{} bytes", content.len());
     }
 }
 

@@ -101,7 +101,11 @@ fn commands_may_write_into_a_file_or_folder() {
     // The job writes elsewhere, and the old dump must not pass for a new one.
     let (code, text) = write("old", "true");
     assert!(code == 4 && text.contains("wrote nothing to old"), "{text}");
-    // Its growth counts as output.
+}
+
+#[test]
+fn the_growth_of_a_path_counts_as_output() {
+    let Some(folder) = Folder::new() else { return };
     let slow = format!(
         "{DUMP} > slow.sql.part; for i in 1 2 3 4 5; do sleep 0.5; echo >> slow.sql; done; mv slow.sql.part slow.sql"
     );

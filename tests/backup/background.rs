@@ -2,7 +2,7 @@
 
 use support::shell::Shell;
 
-const BACKUP: &str = "veritar backup command --name shop --to b --unencrypted --keep-last 1";
+const BACKUP: &str = "veritar backup command --name shop --to b --unencrypted --keep-last 1 --level full";
 
 /// This pauses for longer than veritar waits for the background processes of other commands.
 const SLOW_EXPORT: &str = "seq -f %g,a 700; sleep 3; seq -f %g,a 701 1000";
@@ -145,8 +145,9 @@ fn an_audit_warns_about_an_unchecked_part_of_a_cluster() {
 #[test]
 fn an_audit_warns_about_the_unchecked_base_of_an_increment() {
     let shell = Shell::new("mkdir b data; seq 1000 > data/old");
-    let backup = format!("{BACKUP} --suffix tar -- sh -c '(sleep 2; tar -g snapshot -c data) & $WAIT'");
-    shell.ok(&backup);
+    let backup = "veritar backup command --name shop --to b --unencrypted --keep-last 1 --suffix tar -- \
+        sh -c '(sleep 2; tar -g snapshot -c data) & $WAIT'";
+    shell.ok(backup);
     let full = shell.ok("cd b; ls *.tar");
     shell.ok(&format!("seq 10 > data/new; WAIT=wait {backup}"));
     let text = shell.ok("veritar audit b");

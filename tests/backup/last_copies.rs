@@ -23,6 +23,14 @@ impl Site {
         self.0.ok(&format!("{FUNCTIONS}{script}"))
     }
 
+    /// Returns the output of a command that must publish a backup that is not ready.
+    #[track_caller]
+    fn not_ready(&self, command: &str) -> String {
+        let output = self.0.fails(&format!("{FUNCTIONS}{command}"), 1, &[]);
+        assert!(output.contains("verified and published, but not ready"), "{output}");
+        output
+    }
+
     fn has_precious_data(&self) -> bool {
         self.0.run("grep -rq --exclude '*.json' precious b").0 == 0
     }
@@ -42,6 +50,12 @@ impl Site {
         self.run(&format!("{command}; veritar prune b --keep-last 1"));
         assert!(!self.has_precious_data());
     }
+}
+
+/// Returns the printed option that accepts a smaller backup.
+#[track_caller]
+fn size_acceptance(output: &str) -> &str {
+    output.split('`').find(|text| text.starts_with("--accept-loss @")).unwrap()
 }
 
 #[test]
@@ -120,7 +134,8 @@ fn an_accepted_dump_goes() {
     if program("sqlite3") {
         let dumps =
             "for name in other precious; do rows $name.db $name x; sqlite3 $name.db .dump > site/$name.sql; done";
-        let site = Site::new(&format!("{dumps}; night; rm site/precious.sql; night"));
+        let site = Site::new(&format!("{dumps}; night; rm site/precious.sql"));
+        site.not_ready("night");
         assert!(site.has_precious_data());
         site.run("night --accept-loss site/precious.sql");
         assert!(!site.has_precious_data());
@@ -222,29 +237,34 @@ fn mail_that_is_read_is_no_loss() {
 }
 
 #[test]
-fn a_shrinkage_is_new_only_once() {
+fn a_shrinkage_fails_every_night_and_a_further_one_needs_its_own_acceptance() {
     let site = Site::new("seq 99999 > site/video; night; night; night; night; night; night; night; rm site/video");
-    assert!(site.run("night -q").contains("shrank"));
-    assert_eq!(site.run("seq 999 > site/page; night -q"), "");
-    assert!(site.run("rm site/app/large; night -q").contains("shrank"));
+    let first = site.not_ready("night -q");
+    let option = size_acceptance(&first);
+    assert_eq!(size_acceptance(&site.not_ready("seq 999 > site/page; night -q")), option);
+
+    // The option names its backup by the second.
+    let further = site.not_ready(&format!("sleep 1; rm site/app/large; night -q {option}"));
+    assert_ne!(size_acceptance(&further), option);
 }
 
 #[test]
 fn an_accepted_shrinkage_ends_in_all_commands() {
     let site =
         Site::new("files videos 9 long; seq 99999 > site/videos/a; night; night; night; night; rm -r site/videos");
-    site.run("night; night --accept-loss site/videos");
+    site.not_ready("night");
+    site.run("night --accept-loss site/videos");
     let later = site.run("night; veritar status b; veritar audit b");
     assert!(!later.contains("shrank") && !later.contains("shrunk"), "{later}");
-    assert!(site.run("rm site/app/large; night -q").contains("shrank"));
+    assert!(site.not_ready("rm site/app/large; night -q").contains("of data, usually"));
 }
 
 #[test]
 fn a_small_accepted_loss_does_not_explain_a_shrinkage() {
     let site =
         Site::new("files notes 9 short; seq 99999 > site/video; night; night; night; rm -r site/video site/notes");
-    let output = site.run("night --accept-loss site/notes");
-    let printed = output.split('`').find(|text| text.starts_with("--accept-loss @")).expect(&output);
+    let output = site.not_ready("night --accept-loss site/notes");
+    let printed = size_acceptance(&output);
     assert!(!site.run(&format!("night {printed}")).contains("shrank"));
     assert!(!site.run("night").contains("shrank"));
 }

@@ -6,10 +6,12 @@ use support::shell::Shell;
 use veritar_history::document::Receipt;
 
 /// `night COMMAND…` changes one file and backs up. tar compares times, so each step has a time of its own.
+/// `exits CODE COMMAND…` demands that exit code.
 const FUNCTIONS: &str = r#"
     back_up() { veritar backup command --name app --to b --unencrypted --suffix tar --keep-last 1 "$@" 2>&1; }
     night() { sleep 0.02; date +%N > app/dumps/orders; sleep 0.02; back_up "$@"; }
     refused() { if "$@"; then exit 1; fi; }
+    exits() { local code=0; "${@:2}" || code=$?; test $code = $1 || { echo "exit code $code: $*" >&2; exit 99; }; }
     archives() { ls -tr b/*.tar; }
 "#;
 
@@ -117,12 +119,15 @@ fn one_command_can_make_full_and_incremental_backups() {
 fn newer_in_a_script_file_keeps_the_full_backup_but_is_not_ready() {
     let site = old_site();
     site.write("script", EITHER_LEVEL.as_bytes());
-    run(&site, "for n in 1 2 3; do sleep 0.02; echo $n > app/note$n; night -- sh script; done");
+    run(
+        &site,
+        "night -- sh script; for n in 1 2; do sleep 0.02; echo $n > app/note$n; exits 1 night -- sh script; done",
+    );
     run(&site, "mkdir out; for archive in $(archives); do tar -C out -xf $archive; done; diff -r app out/app");
     assert_eq!(audit(&site).0, 1);
 
-    // Each run warns until the user has decided.
-    let output = run(&site, "rm stamp; night -q -- sh script");
+    // Even a full backup replaces nothing until the user has stated its level.
+    let output = run(&site, "rm stamp; exits 4 night -q -- sh script");
     assert!(output.contains("--level incremental"), "{output}");
     assert_eq!((run(&site, "archives").lines().count(), audit(&site).0), (4, 0));
 
@@ -168,14 +173,12 @@ fn a_stated_full_backup_does_not_overrule_tar() {
 }
 
 #[test]
-fn a_confirmation_lasts_if_the_command_states_a_full_backup() {
+fn a_stated_full_backup_is_believed_although_it_lacks_the_old_files() {
     let site = old_site();
-    let night = "night -q --level full -- tar -c app";
+    site.write("script", b"tar -c app");
+    let night = "night -q --level full -- sh script";
     let output = run(&site, &format!("{night}; rm app/page* app/env; seq 99 > app/new; {night}"));
-    let confirm = output.split('`').find(|text| text.contains("--full")).unwrap();
-    run(&site, &format!("{confirm}; touch -d '9 days ago' app/old{{1..6}}; {night}; {night}"));
-    let output = run(&site, &format!("rm app/old* app/new; {night}"));
-    assert!(!output.contains("--full"), "{output}");
+    assert_eq!((output.as_str(), run(&site, "archives").lines().count()), ("", 1));
 }
 
 #[test]
@@ -191,11 +194,25 @@ fn an_increment_with_most_old_files_is_not_full() {
 }
 
 #[test]
-fn an_unchanged_directory_shows_that_a_script_has_left_out_a_file() {
+fn shrunk_backups_of_unknown_level_do_not_replace_each_other() {
     let site = site();
     site.write("script", EITHER_LEVEL.as_bytes());
-    run(&site, "touch -d yesterday app; for n in 1 2; do sleep 1; touch app/dumps/{a,b,c}; night -- sh script; done");
-    assert_eq!(run(&site, "archives").lines().count(), 2);
+    let output = run(&site, "night -- sh script; for n in 1 2; do exits 1 night -- sh script; done");
+    assert!(output.contains("of data, usually") && output.contains("--level incremental"), "{output}");
+    assert_eq!(run(&site, "archives").lines().count(), 3);
+}
+
+#[test]
+fn an_increment_can_accept_the_shrinkage_of_its_full_backup() {
+    let site = site();
+    let job = "-- tar -g state -c app";
+    run(&site, &format!("seq 99999 > app/large; night {job}; rm app/large state; exits 1 night {job}"));
+    let output = run(&site, &format!("exits 1 night {job}"));
+    let option = output.split('`').find(|text| text.starts_with("--accept-loss")).expect(&output);
+
+    run(&site, &format!("night {option} {job}; night {job}; veritar status b"));
+    assert_steps_restore_the_source(&site);
+    run(&site, &format!("rm state; night {job}"));
 }
 
 #[test]
@@ -239,13 +256,16 @@ fn differential_backups_restore_a_renamed_directory() {
 #[test]
 fn the_user_can_confirm_a_full_backup() {
     let site = old_site();
-    run(&site, "night -- tar -c app; rm app/page* app/env; seq 99 > app/new");
-    let output = run(&site, "night -- tar -c app");
+    site.write("script", b"tar -c app");
+    run(&site, "night -- sh script; exits 4 night -- sh script");
     assert_eq!(run(&site, "archives").lines().count(), 2);
 
-    let command = output.split('`').find(|text| text.contains("--full")).unwrap();
-    run(&site, &format!("{command}; veritar audit b; night -- tar -c app"));
+    run(&site, "veritar series b --full $(archives | tail -1); veritar prune b --keep-last 1; veritar audit b");
     assert_eq!(run(&site, "archives").lines().count(), 1);
+
+    // The confirmation says nothing about the next backup.
+    run(&site, "exits 4 night -- sh script");
+    assert_eq!(run(&site, "archives").lines().count(), 2);
 }
 
 #[test]
@@ -265,7 +285,7 @@ fn the_time_of_the_file_for_newer_shows_whether_a_run_is_missing() {
     run(&site, &format!("night -- tar -c app; touch stamp; refused back_up --discard-failed -- false; {increment}"));
     assert_steps_restore_the_source(&site);
 
-    run(&site, &format!("touch -d '1 minute' stamp; touch -d '2 minutes' app/env; {increment}"));
+    run(&site, &format!("touch -d '1 minute' stamp; touch -d '2 minutes' app/env; exits 1 {increment}"));
     assert_eq!(site.run("veritar status b").0, 1);
 }
 
@@ -317,11 +337,13 @@ fn a_run_without_a_backup_breaks_the_chain() {
     for (command, mishap) in sampled(2, mishaps) {
         let site = site();
         site.ok("echo 'tar -g state -c app' > script");
-        let output =
-            run(&site, &format!("night -- {command}; sleep 0.02; seq 5 >> app/env; {mishap}; night -- {command}"));
+        let output = run(
+            &site,
+            &format!("night -- {command}; sleep 0.02; seq 5 >> app/env; {mishap}; exits 1 night -- {command}"),
+        );
         assert!(output.contains("has left no backup"), "{mishap}: {output}");
 
-        run(&site, &format!("night -- {command}"));
+        run(&site, &format!("exits 1 night -- {command}"));
         let (exit, report) = audit(&site);
         assert!(exit == 1 && report["series"][0]["findings"].to_string().contains("audit/chain-gap"), "{report:#}");
         assert_eq!(site.run("veritar status b").0, 1, "{mishap}");
@@ -348,7 +370,9 @@ fn the_receipts_of_an_earlier_release_keep_their_chain() {
     let earlier = format!(
         "sleep 0.02; date +%N > app/dumps/orders
         veritar backup command --name app --to b --unencrypted --suffix tar -- {command}
-        for receipt in b/*.json; do jq 'del(.scope, .job, .chain)' $receipt > edited; cat edited > $receipt; done"
+        for receipt in b/*.json; do
+            jq 'del(.scope, .job, .chain, .level)' $receipt > edited; cat edited > $receipt
+        done"
     );
     run(&site, &format!("{earlier}; {earlier}; night -- {command}; night -- {command}"));
     run(&site, "mkdir out; for archive in $(archives); do tar -C out -xf $archive; done; diff -r app out/app");
@@ -443,7 +467,10 @@ fn increments_of_imported_files_with_old_dates_lose_nothing() {
         b"if [ -e stamp ]; then tar -c --newer ./stamp app; else tar -c app; fi && sleep 0.02 && touch stamp",
     );
     let import = "for n in $(seq 30); do echo $n > $name$n; touch -d 2020-06-01 $name$n; mv $name$n app; done";
-    run(&site, &format!("back_up -- sh job; for name in m n; do sleep 0.02; {import}; back_up -- sh job; done"));
+    run(
+        &site,
+        &format!("back_up -- sh job; for name in m n; do sleep 0.02; {import}; exits 4 back_up -- sh job; done"),
+    );
     run(
         &site,
         "mkdir restored; for archive in $(archives); do tar -xf $archive -C restored; done; diff -r app restored/app",

@@ -1,5 +1,7 @@
 //! The loss of a swarm's objects, and of DTR's repositories.
 
+use std::collections::BTreeSet;
+
 use serde_json::{Value, json};
 use support::engine::Engine;
 use support::ports::port;
@@ -93,14 +95,23 @@ impl Site {
         let mut output = String::new();
         for archive in archives {
             self.shell.ok(&format!("cp {archive} night"));
-            output = self.back_up(ALLOW_LOCKED);
+            output = self.back_up(ALLOW_LOCKED, 0);
         }
         losses_in(&output)
     }
 
-    fn back_up(&self, options: &str) -> String {
+    /// Backs up the swarm without objects, which must not be ready, and returns the lines that say why.
+    fn emptied_night(&self) -> Vec<String> {
+        self.shell.ok("cp empty night");
+        let output = self.back_up(ALLOW_LOCKED, 1);
+        // The line with the verdict has the first loss, and is repeated at the end.
+        let losses: BTreeSet<&str> = output.lines().filter(|line| line.contains("not ready to restore")).collect();
+        losses.into_iter().map(str::to_owned).collect()
+    }
+
+    fn back_up(&self, options: &str, exit: i32) -> String {
         let (name, arguments) = self.product.split_once(' ').unwrap();
-        self.shell.ok(&format!("veritar backup {name} {OPTIONS} {options} {arguments} 2>&1"))
+        self.shell.fails(&format!("veritar backup {name} {OPTIONS} {options} {arguments} 2>&1"), exit, &[])
     }
 
     fn kept(&self) -> usize {
@@ -158,14 +169,16 @@ fn a_swarm_has_four_tables_if_it_can_be_read() {
 }
 
 #[test]
-fn a_swarm_without_its_objects_warns_and_keeps_the_last_copy() {
+fn a_swarm_without_its_objects_is_not_ready_and_keeps_the_last_copy() {
     let site = Site::with_swarms();
     assert_lost(&site.compare("full", "empty"), &ALL_OF_THE_CORPUS);
     assert_lost(&site.nights(&["full", "full", "full"]), &[]);
     assert_eq!(site.kept(), 1);
-    assert_lost(&site.nights(&["empty", "empty"]), &ALL_OF_THE_CORPUS);
+    for _ in 0..2 {
+        assert_lost(&site.emptied_night(), &ALL_OF_THE_CORPUS);
+    }
     assert_eq!(site.kept(), 2);
-    assert!(site.shell.run("veritar status b").1.contains("table of secrets"));
+    assert!(site.shell.fails("veritar status b", 1, &[]).contains("table of secrets"));
 }
 
 #[test]
@@ -173,7 +186,7 @@ fn a_locked_swarm_neither_proves_nor_hides_a_loss() {
     let site = Site::with_swarms();
     assert_lost(&site.compare("full", "locked"), &[]);
     assert_lost(&site.nights(&["full", "locked", "locked", "locked"]), &[]);
-    assert_lost(&site.nights(&["empty"]), &ALL_OF_THE_CORPUS);
+    assert_lost(&site.emptied_night(), &ALL_OF_THE_CORPUS);
 }
 
 #[test]
@@ -190,7 +203,7 @@ fn the_first_backup_after_an_upgrade_is_compared_too() {
     site.age_receipt();
     assert_lost(&site.nights(&["full"]), &[]);
     site.age_receipt();
-    assert_lost(&site.nights(&["empty"]), &ALL_OF_THE_CORPUS);
+    assert_lost(&site.emptied_night(), &ALL_OF_THE_CORPUS);
     assert_eq!(site.kept(), 2);
 }
 
@@ -233,7 +246,7 @@ fn a_deleted_repository_is_lost_whatever_takes_its_place() {
     assert_lost(&site.nights(&["before", "after", "after"]), &lost);
     assert_eq!(site.kept(), 2);
 
-    site.back_up("--accept-loss registry/repositories/shop");
+    site.back_up("--accept-loss registry/repositories/shop", 0);
     assert_eq!(site.kept(), 1);
 }
 

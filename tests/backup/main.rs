@@ -38,6 +38,7 @@ mod publish_faults;
 mod publish_mount;
 mod publish_retention;
 mod publish_shared;
+mod readiness;
 mod retention_history;
 mod retention_incidents;
 mod retention_model;

@@ -222,10 +222,20 @@ fn the_target_is_left_out_behind_a_bind_mount() {
 }
 
 #[test]
-fn status_and_audit_repeat_that_a_file_changed_while_it_was_read() {
+fn a_file_that_was_rewritten_while_it_was_read_fails_backup_status_and_audit() {
     let site = Site::new("head -c 30M /dev/urandom > etc/disk.img");
-    site.ok("(while test -e etc/etc1; do printf x 1<> etc/disk.img; done) & trap 'rm etc/etc1; wait' EXIT
-        back_up etc; back_up etc");
-    assert!(site.ok("veritar status b").contains("etc/disk.img changed"));
-    assert!(site.ok("veritar audit b --quiet").contains("audit/changed-file"));
+    let backup = "(while test -e etc/etc1; do printf %09d $((++n)) 1<> etc/disk.img; done) &
+        trap 'rm etc/etc1; wait' EXIT; back_up etc";
+    for command in [backup, "veritar status b", "veritar audit b --quiet"] {
+        let output = site.0.fails(&format!("{FUNCTIONS}{command}"), 1, &[]);
+        assert!(output.contains("etc/disk.img was rewritten"), "{output}");
+    }
+    site.0.fails("veritar audit b >&2", 1, &["error[audit/changed-file]"]);
+}
+
+#[test]
+fn a_file_that_only_got_a_new_time_while_it_was_read_is_ready() {
+    let site = Site::new("head -c 30M /dev/urandom > etc/disk.img");
+    site.ok("(while test -e etc/etc1; do touch etc/disk.img; done) & trap 'rm etc/etc1; wait' EXIT; back_up etc");
+    assert_eq!(site.ok("veritar status b --quiet; veritar audit b --quiet"), "");
 }

@@ -104,9 +104,9 @@ fn a_registry_that_shrinks_is_reported() {
         status.lines().any(|line| line.trim_start().starts_with("warning") && line.contains("the data shrank")),
         "{status}"
     );
-    // Nobody needs the same mail every night.
+    // Nobody needs the same mail every night, but the receipt repeats both warnings.
     assert_eq!(machine.back_up("c"), (0, String::new()));
-    assert_eq!(machine.receipt("c")["warnings"].as_array().unwrap().len(), 1);
+    assert_eq!(machine.receipt("c")["warnings"], serde_json::json!([new[0], new[1]]));
 }
 
 #[test]

@@ -470,8 +470,16 @@ fn other_changes_are_reported() {
     assert_eq!(changes(&packed), [("x/a", FileChange::Size { before: 2 << 20, after: (2 << 20) + 4 })]);
     assert!(parsed(&bytes, 1 << 20).0[1].content == vec![b'a'; 2 << 20]);
 
-    let touch = |root: &Path| fs::File::options().write(true).open(root.join("a")).unwrap().write_all(b"A").unwrap();
-    assert_eq!(changes(&pack_while(touch).unwrap().1), [("x/a", FileChange::Modified)]);
+    let overwrite = |byte: &'static [u8]| {
+        move |root: &Path| fs::File::options().write(true).open(root.join("a")).unwrap().write_all(byte).unwrap()
+    };
+    assert_eq!(changes(&pack_while(overwrite(b"A")).unwrap().1), [("x/a", FileChange::Rewritten)]);
+    assert_eq!(changes(&pack_while(overwrite(b"a")).unwrap().1), [("x/a", FileChange::Touched)]);
+    let overwrite_and_grow = |root: &Path| {
+        overwrite(b"A")(root);
+        grow(root);
+    };
+    assert_eq!(changes(&pack_while(overwrite_and_grow).unwrap().1), [("x/a", FileChange::Rewritten)]);
 
     let remove = |root: &Path| ["a", "c"].iter().for_each(|name| fs::remove_file(root.join(name)).unwrap());
     let (bytes, packed) = pack_while(remove).unwrap();

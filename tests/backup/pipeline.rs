@@ -253,8 +253,9 @@ fn data_that_shrank_in_the_same_series_stop_the_retention() {
     }
     let archives: Vec<_> = file_names(folder).into_iter().filter(|name| !name.ends_with(".json")).collect();
     assert_eq!(archives, ["b.tar.gz", "d.tar", "e.tar"]);
-    // The new size is the usual one by now.
-    assert!(warnings.len() == 1 && warnings[0].contains("b.tar.gz is kept"), "{warnings:?}");
+    // The small backups do not count towards the usual size.
+    let [shrank, kept] = &warnings[..] else { panic!("{warnings:?}") };
+    assert!(shrank.contains("the data shrank") && kept.contains("b.tar.gz is kept"), "{warnings:?}");
 }
 
 #[test]

@@ -243,12 +243,13 @@ fn a_larger_archive_stays_until_a_newer_one_holds_half_as_much() {
 fn the_last_archive_without_a_loss_warning_is_kept() {
     let back_up = "veritar backup command --name site --path site --to b --unencrypted --keep-last 1";
     let count = |shell: &Shell| shell.ok("ls b/*.tar | wc -l").trim().to_owned();
-    for mishap in [": > site/a", "rm site/a", ": > site/dump.sql"] {
+    for (mishap, exit) in [(": > site/a", 0), ("rm site/a", 0), (": > site/dump.sql", 1)] {
         let shell = Shell::new(
             "mkdir -m 700 b site; cd site; for name in a b c d; do seq 900 > $name; done; sha256sum * > SHA256SUMS
             printf 'BEGIN TRANSACTION;\\nCREATE TABLE t(a);\\nINSERT INTO t VALUES(1);\\nCOMMIT;\\n' > dump.sql",
         );
-        shell.ok(&format!("{back_up}; cp -a site good; {mishap}; {back_up}; {back_up}"));
+        shell.ok(&format!("{back_up}; cp -a site good; {mishap}"));
+        assert_eq!([shell.run(back_up).0, shell.run(back_up).0], [exit; 2], "{mishap}");
         assert_eq!(count(&shell), "2", "{mishap}");
         assert_eq!(shell.run("veritar prune b --keep-last 1").0, 4, "{mishap}");
 
@@ -274,23 +275,23 @@ fn a_permanent_loss_warning_does_not_hide_a_new_one() {
     let inner_permanent = format!("mkdir inner; mv site/*.sql inner; : > inner/db1.sql; {pack}");
     let inner_mishap = format!(": > inner/db2.sql; {pack}");
 
-    // The columns are the permanent state, a harmless change, and the mishap.
-    for (permanent, change, mishap) in [
-        (": > site/a", "date > site/a", ": > site/b"),
-        ("rm site/a", "seq 5 > site/g; (cd site; sha256sum g >> SHA256SUMS)", "rm site/b"),
-        (": > site/db1.sql", ":", "cp full.sql site/db1.sql; : > site/db2.sql"),
-        (": > site/db1-2030-01-04.sql", "mv site/db1-2030-01-0{4,5}.sql", ": > site/db2.sql"),
-        (&inner_permanent, ":", &inner_mishap),
+    // The columns are the permanent state, a harmless change, the mishap, and the exit code after it.
+    for (permanent, change, mishap, exit) in [
+        (": > site/a", "date > site/a", ": > site/b", 0),
+        ("rm site/a", "seq 5 > site/g; (cd site; sha256sum g >> SHA256SUMS)", "rm site/b", 0),
+        (": > site/db1.sql", ":", "cp full.sql site/db1.sql; : > site/db2.sql", 1),
+        (": > site/db1-2030-01-04.sql", "mv site/db1-2030-01-0{4,5}.sql", ": > site/db2.sql", 1),
+        (&inner_permanent, ":", &inner_mishap, 1),
     ] {
         let shell = Shell::new(&format!("{setup}; {permanent}"));
         assert_ne!(shell.ok(back_up), "", "{permanent} causes no warning");
         assert_eq!(shell.ok(&format!("{change}; {back_up}")), "", "{change}");
         assert_eq!(count(&shell), "1", "{change}");
 
-        let notice = shell.ok(&format!("cp -a site good; {mishap}; {back_up}"));
+        let notice = shell.fails(&format!("cp -a site good; {mishap}; {back_up}"), exit, &[]);
         let code = ["checksum/differs", "checksum/missing", "content/no-backup"];
         assert!(code.iter().any(|code| notice.contains(code)), "{mishap}: {notice}");
-        shell.ok(back_up);
+        shell.fails(back_up, exit, &[]);
         assert_eq!(count(&shell), "2", "{mishap}");
         shell.ok("mkdir old; tar -C old -xf $(ls -tr b/*.tar | sed -n 1p); diff -r good old");
     }
@@ -330,9 +331,10 @@ fn the_last_archive_before_a_database_became_empty_is_kept() {
             shell.ok(&format!("{back_up}; cp -a site good; rm {before}; ({empty}) > {after}"));
 
             let member = after.trim_start_matches("site/");
-            assert!(shell.ok(back_up).contains(member), "{after}: {empty}");
-            assert_eq!(shell.ok(back_up), "", "the warning is new only once");
-            let warning = shell.ok(&format!("{} | grep 'is kept'", back_up.replace("--quiet ", "")));
+            assert!(shell.fails(back_up, 1, &[]).contains(member), "{after}: {empty}");
+            let output = shell.fails(back_up, 1, &[]);
+            assert!(output.contains("published, but not ready"), "{output}");
+            let warning = output.lines().find(|line| line.contains("is kept")).expect(&output);
             assert!(warning.contains(member), "{warning}");
             assert_eq!(count(&shell), "2", "{after}: {empty}");
             shell.ok("mkdir old; tar -C old -xf $(ls -tr b/*.tar | sed -n 1p); diff -r good old");
@@ -369,7 +371,8 @@ fn the_last_archive_with_a_vanished_dump_is_kept() {
     for content in [two_dumps, "cp full.db site/shop.out"] {
         for mishap in [": > site/shop.out", "echo > site/shop.out", "rm site/shop.out"] {
             let shell = Shell::new(&format!("{setup}; {content}"));
-            let notice = shell.ok(&format!("{back_up}; cp -a site good; {mishap}; {back_up}"));
+            shell.ok(&format!("{back_up}; cp -a site good; {mishap}"));
+            let notice = shell.fails(back_up, 1, &[]);
             assert!(notice.contains("shop.out"), "{content}; {mishap}: {notice}");
             shell.ok("mkdir old; tar -C old -xf $(ls -tr b/*.tar | sed -n 1p); diff -r good old");
         }
@@ -387,7 +390,8 @@ fn the_last_dump_with_rows_is_kept_if_it_is_the_whole_archive() {
         "mkdir -m 700 b; sqlite3 shop.db 'create table customers(name, address, country); \
          insert into customers values(1, 2, 3)'",
     );
-    shell.ok(&format!("{back_up}; sqlite3 shop.db 'delete from customers'; {back_up}; {back_up}"));
+    shell.ok(&format!("{back_up}; sqlite3 shop.db 'delete from customers'"));
+    assert_eq!([shell.run(back_up).0, shell.run(back_up).0], [1; 2]);
     let rows = shell.ok("sqlite3 old.db < $(ls -tr b/*.sql | sed -n 1p); sqlite3 old.db 'select * from customers'");
     assert_eq!(rows.trim(), "1|2|3");
 }

@@ -4,12 +4,14 @@ use support::shell::Shell;
 use support::{Need, by_tier, program, skip};
 
 /// `backup` writes the series `app` into `to`. `archives` lists the archives there, the oldest first.
+/// `exits CODE COMMAND…` demands that exit code.
 const FUNCTIONS: &str = r#"
     data() { mkdir -p "$1"; head -c "$2" /dev/urandom > "$1/file"; }
     backup() { veritar backup command --to to --name app --passphrase-file "${PW:-first}" --seipd 2 --quiet "$@"; }
     plain() { veritar backup command --to to --name app --unencrypted --quiet "$@"; }
     archives() { ls to | grep -E '\.(tar|gpg)$|[0-9]$' | sed 's|^|to/|'; }
     rot() { printf ROTTEN | dd of="$1" bs=1 seek="$2" conv=notrunc status=none; }
+    exits() { local code=0; "${@:2}" || code=$?; test $code = $1 || { echo "exit code $code: $*" >&2; exit 99; }; }
     export -f data backup plain archives
 "#;
 
@@ -159,14 +161,14 @@ fn entries_of_a_plan_that_share_a_series_keep_their_own_archives() {
 
 #[test]
 fn a_dry_run_announces_what_the_real_run_deletes() {
-    let incidents =
-        ["", "export PW=second", "data d 1k; backup --path d > /dev/null", "rot $(archives | tail -n 1) 12"];
-    for incident in incidents.into_iter().step_by(by_tier(3, 1)) {
+    let shrink = "data d 1k; exits 1 backup --path d > /dev/null";
+    let incidents = [("", 0), ("export PW=second", 0), (shrink, 1), ("rot $(archives | tail -n 1) 12", 0)];
+    for (incident, exit) in incidents.into_iter().step_by(by_tier(3, 1)) {
         let site = Site::new();
         let out = site.ok(&format!(
             "for night in 1 2 3; do backup --path d; done; {incident}
              archives > before; backup --keep-last 2 --path d --dry-run --format json
-             backup --keep-last 2 --path d > /dev/null"
+             exits {exit} backup --keep-last 2 --path d > /dev/null"
         ));
         let announced: Vec<String> =
             serde_json::from_value(serde_json::from_str::<serde_json::Value>(&out).unwrap()["expired"].take()).unwrap();
@@ -194,16 +196,24 @@ fn archives_without_a_matching_receipt_are_named() {
 #[test]
 fn data_that_shrinks_night_by_night_is_reported() {
     let site = Site::new();
-    let out = site.ok("for size in 1000 600 360 216 130; do data d ${size}k; plain --keep-last 1 --path d; done");
-    assert!(out.contains("the data shrank"), "{out}");
-    assert_eq!(site.archives().len(), 1);
+    // The usual size is the median of the backups that had not shrunk, which is 600k from the third night on.
+    for (size, expected) in [(1000, 0), (600, 0), (360, 0), (216, 1), (130, 1)] {
+        let (code, out) = site.run(&format!("data d {size}k; plain --keep-last 1 --path d"));
+        assert_eq!((code, out.contains("of data, usually")), (expected, expected == 1), "{size}: {out}");
+    }
+    let sizes = site.ok("for archive in $(archives); do tar -xOf $archive | wc -c; done");
+    assert_eq!(sizes, format!("{}\n{}\n", 360 << 10, 130 << 10), "the last ready backup stays");
 }
 
 #[test]
 fn status_remembers_that_the_data_shrank() {
     let site = Site::new();
-    site.ok("plain --path d; data d 1k; for night in 1 2 3; do plain --keep-last 1 --path d; done");
-    let status: serde_json::Value = serde_json::from_str(&site.ok("veritar status to --format json")).unwrap();
+    site.ok("plain --path d; data d 1k");
+    for _ in 0..3 {
+        assert_eq!(site.run("plain --keep-last 1 --path d").0, 1);
+    }
+    let status: serde_json::Value =
+        serde_json::from_str(&site.0.fails("veritar status to --format json", 1, &[])).unwrap();
     let shrank = &status["series"][0]["shrank"];
     assert_eq!((&shrank["earlier_content_bytes"], &shrank["content_bytes"]), (&20_480.into(), &1024.into()));
     assert_eq!(format!("to/{}", shrank["archive"].as_str().unwrap()), site.archives()[0]);

@@ -84,6 +84,13 @@ fn archives(folder: &Path) -> BTreeSet<String> {
     names(folder).iter().filter_map(without_extension).collect()
 }
 
+/// Returns the exit code and the output of `status`. The nights of these tests are years ago, so their schedule would
+/// make them too old.
+fn status_at_any_age(folder: &Path) -> (i32, String) {
+    let (code, out, _) = run(&["status", folder.to_str().unwrap(), "--max-age", "36500"]);
+    (code, out)
+}
+
 fn set(names: &[&str]) -> BTreeSet<String> {
     names.iter().map(|name| (*name).to_owned()).collect()
 }
@@ -100,7 +107,7 @@ fn machines_with_the_same_name_keep_their_own_archives() {
         assert!(told.iter().all(|warning| warning.contains("another machine (web)")), "{told:?}");
     }
     assert_eq!(archives(folder), set(&["one-web-2", "one-web-3", "two-web-2", "two-web-3"]));
-    let (code, out, _) = run(&["status", folder.to_str().unwrap()]);
+    let (code, out) = status_at_any_age(folder);
     assert!(code == 0 && out.contains("2 series of backups"), "{out}");
     // The metrics of both can be told apart.
     let (_, metrics, _) = run(&["status", folder.to_str().unwrap(), "--format", "prometheus"]);
@@ -150,7 +157,7 @@ fn another_passphrase_is_told_and_costs_no_archive() {
     }
     // The newest archive of each passphrase stays.
     assert_eq!(archives(folder), set(&["one-web-1", "one-web-4", "one-web-5"]));
-    let (code, out, _) = run(&["status", folder.to_str().unwrap()]);
+    let (code, out) = status_at_any_age(folder);
     assert!(code == 0 && out.contains("1 archive needs an earlier one"), "{out}");
     // Mended: the archives of both count again, each with its own passphrase.
     for night in 6..=8 {

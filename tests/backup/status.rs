@@ -28,7 +28,7 @@ fn the_age_of_the_last_good_backup_decides() {
     assert!(out.ends_with("\nFAIL 2 series of backups: 1 good\n"), "{out}");
     assert!(out.contains("PASS swarm-a: last good backup 5 hours ago\n"), "{out}");
     let failed = out.lines().find(|line| line.starts_with("FAIL ucp-a: ")).expect(&out);
-    for fact in ["3 days ago", "older than 26 hours", "--ignore-cluster", "veritar series"] {
+    for fact in ["3 days ago", "older than 1 day 2 hours", "--ignore-cluster", "veritar series"] {
         assert!(failed.contains(fact), "{fact}: {out}");
     }
     assert!(out.contains("s2.tar, 2.0 KiB\n") && out.contains("2 good archives\n"), "{out}");

@@ -24,7 +24,8 @@ fn directory_with(archives: &[(&str, &str)]) -> TempDir {
 
 /// Creates the backups of a cluster that is ready, with a warning that its archive is not encrypted.
 fn ready_cluster() -> TempDir {
-    directory_with(&[("good/swarm.tgz", "swarm-2020-01-01.tgz")])
+    let recently = jiff::Timestamp::now() - jiff::SignedDuration::from_hours(10 * 24);
+    directory_with(&[("good/swarm.tgz", &recently.strftime("swarm-%F.tgz").to_string())])
 }
 
 fn audit(directory: &TempDir, options: &[&str]) -> (i32, String, String) {

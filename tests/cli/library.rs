@@ -64,7 +64,7 @@ fn an_audit_has_the_report_of_the_command() {
     for (paths, verdict) in [
         (vec![at("cluster")], Readiness::Ready),
         (vec![shelf.clone()], Readiness::NotReady),
-        (vec![at("cluster"), shelf], Readiness::Ready),
+        (vec![at("cluster"), shelf], Readiness::NotReady),
     ] {
         let options = AuditOptions::new(options()).max_age(Duration::from_hours(48));
         let audit = veritar::audit(&paths, &options, &mut KnownSecrets::default()).unwrap();

@@ -213,7 +213,7 @@ fn a_slash_leads_into_an_inner_archive_but_a_directory_stays_one() {
 #[test]
 fn a_restore_names_what_it_lacks_before_its_first_change() {
     let shell = Shell::new(&format!("mkdir b; cp {}/cluster/dtr-* b", corpus().display()));
-    let steps = words(&shell.ok("veritar audit b --parts dtr"));
+    let steps = words(&shell.ok("veritar audit b --parts dtr --at 2026-11-21"));
     let (before, _) = steps.split_once("destroy --replica-id").unwrap();
     assert!(before.contains("the UCP of the backup"), "{steps}");
 

@@ -283,7 +283,8 @@ def answers(program, stored):
 
 
 def status(site, job):
-    code, report = site.json("status", job)
+    # The recorded backups are years old.
+    code, report = site.json("status", job, "--max-age", "36500d")
     series = report.get("series", [])
     return {
         "exit code": code,

@@ -16,6 +16,7 @@ pub const GOOD: &[(&str, Good)] = &[
     ("etcd-data", containers::etcd_data),
     ("etcd-snapshot", containers::etcd_snapshot),
     ("duplicity", duplicity::chain),
+    ("git-bundle", || vec![Member::file("git-repository.bundle", containers::git_bundle(), 0o600, products::TIME)]),
     ("gitlab", containers::gitlab),
     ("gitlab-settings", containers::gitlab_settings),
     ("home-assistant", || containers::home_assistant(false)),

@@ -43,6 +43,8 @@ pub enum SingleFile {
     PostgresDump,
     /// A snapshot of Redis or Valkey.
     RedisSnapshot,
+    /// A bundle with the history of a Git repository.
+    GitBundle,
     /// Data in JSON, JSON Lines, XML or CSV.
     Export,
 }
@@ -63,6 +65,7 @@ impl SingleFile {
             Self::Sqlite => "SQLite database",
             Self::PostgresDump => "PostgreSQL dump",
             Self::RedisSnapshot => "Redis snapshot",
+            Self::GitBundle => "Git bundle",
             Self::Export => "export",
         }
     }
@@ -76,6 +79,8 @@ impl SingleFile {
             Some(Self::PostgresDump)
         } else if redis::is_redis_snapshot(head) {
             Some(Self::RedisSnapshot)
+        } else if head.starts_with(b"# v2 git bundle\n") || head.starts_with(b"# v3 git bundle\n") {
+            Some(Self::GitBundle)
         } else {
             None
         }

@@ -83,7 +83,7 @@ impl Packer<'_, '_> {
         let Some(content) = &part.content else {
             // The size is taken now, because the log must include what was appended while the database was read.
             let metadata = part.file.metadata().map_err(|error| PackError::read(&self.path, "stat", error))?;
-            return self.write_file(&part.file, &metadata);
+            return self.write_file(&part.file, &metadata).map(drop);
         };
 
         let size = content.len() as u64;

@@ -61,15 +61,17 @@ pub enum FileChange {
     Gone,
     /// The file was deleted after it was opened. It is in the archive.
     Removed,
-    /// The size of the file changed. The archive stores as many bytes as the file had when it was opened.
+    /// The file only grew. The archive has the bytes that it had when it was opened.
     Size {
         /// The size when the file was opened.
         before: u64,
         /// The size after the file was read.
         after: u64,
     },
-    /// The content or metadata changed, so the archive may have a mixture of the old and the new file.
-    Modified,
+    /// Its times or other metadata changed, but the archive has its content.
+    Touched,
+    /// The content that was read has changed, so the archive may have a mixture of the old and the new file.
+    Rewritten,
     /// Entries were added to the directory or removed from it.
     Entries,
 }
@@ -85,7 +87,8 @@ impl fmt::Display for FileChange {
                     "changed from {before} to {after} bytes while it was read; the archive has the first {before}"
                 )
             }
-            Self::Modified => f.write_str("was modified while it was read"),
+            Self::Touched => f.write_str("got new metadata while it was read"),
+            Self::Rewritten => f.write_str("was rewritten while it was read"),
             Self::Entries => f.write_str("had files added or removed while it was read"),
         }
     }

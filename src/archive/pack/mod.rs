@@ -15,12 +15,14 @@
 //! been seen, but not with the size of the tree.
 
 mod attributes;
+mod changes;
 mod database;
 mod database_members;
 mod disk;
 mod estimate;
 mod owners;
 mod output;
+mod rewrites;
 mod root_file;
 mod settled;
 mod sparse;
@@ -44,6 +46,7 @@ use crate::tar::Region;
 use crate::tar::write::write_sparse_header;
 use attributes::AttributeReader;
 use output::{CopyError, Output};
+use rewrites::{INNODB_FILE, InnodbTimes, PackedContent};
 
 pub use database::DatabaseLimits;
 pub use database::{DatabaseFile, DatabaseSnapshot, SIDECARS as SQLITE_SIDECARS, is_sqlite_file};
@@ -200,6 +203,8 @@ struct OpenDirectory {
     entries: Vec<(CString, FileType)>,
     /// The length of the directory's path in the archive.
     path_length: usize,
+    /// Present if it is the data directory of an InnoDB server.
+    innodb: Option<InnodbTimes>,
 }
 
 struct OpenEntry {
@@ -247,7 +252,7 @@ impl Packer<'_, '_> {
                     }
                 }
                 None => {
-                    self.report_changes(&directory.file, &directory.metadata)?;
+                    self.report_directory_changes(directory)?;
                     directories.pop();
                 }
             }
@@ -279,7 +284,9 @@ impl Packer<'_, '_> {
         if self.options.reverse_order {
             entries.reverse();
         }
-        Ok(OpenDirectory { file: directory, metadata, entries, path_length: self.path.len() })
+        let has_innodb = entries.iter().any(|(name, _)| name.as_bytes() == INNODB_FILE.as_bytes());
+        let innodb = has_innodb.then(|| InnodbTimes::of(&directory));
+        Ok(OpenDirectory { file: directory, metadata, entries, path_length: self.path.len(), innodb })
     }
 
     /// Packs one entry. A directory gets only its header, and is returned to be packed next.
@@ -436,26 +443,27 @@ impl Packer<'_, '_> {
             self.write_header(file, &metadata, EntryKind::File, &[], &[])?;
             return self.write_payload(&content);
         }
-        self.write_file(file, metadata)?;
-        self.report_changes(file, metadata)
+        let packed = self.write_file(file, metadata)?;
+        self.report_file_changes(file, metadata, &packed)
     }
 
     /// Writes the header and the content of a regular file, with the size in `metadata`.
-    fn write_file(&mut self, file: &File, metadata: &Metadata) -> Result<(), PackError> {
+    fn write_file(&mut self, file: &File, metadata: &Metadata) -> Result<PackedContent, PackError> {
         let size = metadata.size();
         let regions = sparse::regions(file, size, crate::tar::MAX_WRITTEN_REGIONS)
             .map_err(|error| PackError::read(&self.path, "find holes in", error))?;
-        match regions {
+        let regions = match regions {
             Some(regions) => {
                 self.write_header(file, metadata, EntryKind::Sparse, &[], &regions)?;
-                self.write_content(file, size, &regions)?;
+                regions
             }
             None => {
                 self.write_header(file, metadata, EntryKind::File, &[], &[])?;
-                self.write_content(file, size, &[Region { offset: 0, bytes: size }])?;
+                vec![Region { offset: 0, bytes: size }]
             }
-        }
-        Ok(())
+        };
+        let checksum = self.write_content(file, size, &regions)?;
+        Ok(PackedContent { regions, checksum })
     }
 
     /// Writes all blocks before the payload.
@@ -520,8 +528,9 @@ impl Packer<'_, '_> {
         attributes.read(file, is_readable, &mut skip)
     }
 
-    /// Writes the data regions of a file, and the padding.
-    fn write_content(&mut self, file: &File, size: u64, regions: &[Region]) -> Result<(), PackError> {
+    /// Writes the data regions of a file, and the padding. Returns the checksum of the regions.
+    fn write_content(&mut self, file: &File, size: u64, regions: &[Region]) -> Result<u64, PackError> {
+        let mut checksum = rewrites::new_checksum();
         if size > output::BUFFER_BYTES as u64 {
             platform::expect_sequential_reads(file);
         }
@@ -529,7 +538,8 @@ impl Packer<'_, '_> {
             let mut copied = 0;
             while copied < region.bytes {
                 self.check_stop()?;
-                match self.out.write_with(|out| out.copy_from(file, region.offset + copied, region.bytes - copied)) {
+                let (offset, rest) = (region.offset + copied, region.bytes - copied);
+                match self.out.write_with(|out| out.copy_from(file, offset, rest, &mut checksum)) {
                     Ok(0) => {
                         let actual = region.offset + copied;
                         return Err(PackError::Shrank { path: self.path.clone(), expected: size, actual });
@@ -540,7 +550,8 @@ impl Packer<'_, '_> {
                 }
             }
         }
-        self.out.end_member().map_err(PackError::Write)
+        self.out.end_member().map_err(PackError::Write)?;
+        Ok(checksum.finalize())
     }
 
     /// Writes content that is already in memory, and the padding.
@@ -559,26 +570,7 @@ impl Packer<'_, '_> {
         }
     }
 
-    /// Compares an open file or directory with its metadata `before` it was read.
-    fn report_changes(&mut self, file: &File, before: &Metadata) -> Result<(), PackError> {
-        let after = file.metadata().map_err(|error| PackError::read(&self.path, "stat", error))?;
-        let times =
-            |metadata: &Metadata| (metadata.mtime(), metadata.mtime_nsec(), metadata.ctime(), metadata.ctime_nsec());
-        if after.is_file() && after.size() != before.size() {
-            self.report_change(FileChange::Size { before: before.size(), after: after.size() });
-        } else if after.nlink() == 0 {
-            self.report_change(FileChange::Removed);
-        } else if times(&after) != times(before) {
-            self.report_change(if after.is_dir() { FileChange::Entries } else { FileChange::Modified });
-        }
-        Ok(())
-    }
-
     fn skip(&mut self, reason: SkipReason) {
         self.summary.skipped.push(SkippedFile { path: self.path.clone(), reason });
-    }
-
-    fn report_change(&mut self, change: FileChange) {
-        self.summary.changed.push(ChangedFile { path: self.path.clone(), change });
     }
 }

@@ -4,6 +4,8 @@ use std::fs::File;
 use std::io::{self, Write};
 use std::os::unix::fs::FileExt as _;
 
+use crc_fast::Digest;
+
 /// The size of the buffer. With larger writes, the data would leave the CPU cache before the next stage reads it.
 pub(super) const BUFFER_BYTES: usize = 256 << 10;
 
@@ -25,13 +27,20 @@ impl<'o> Output<'o> {
     }
 
     /// Copies up to `max_bytes` of `file` from `offset`. Returns the number of bytes copied, which is 0 at the end of
-    /// the file.
-    pub(super) fn copy_from(&mut self, file: &File, offset: u64, max_bytes: u64) -> Result<u64, CopyError> {
+    /// the file. The bytes are also added to `checksum`.
+    pub(super) fn copy_from(
+        &mut self,
+        file: &File,
+        offset: u64,
+        max_bytes: u64,
+        checksum: &mut Digest,
+    ) -> Result<u64, CopyError> {
         let free = self.free_space().map_err(CopyError::Write)?;
         let length = usize::try_from(max_bytes).map_or(free.len(), |max_bytes| max_bytes.min(free.len()));
         loop {
             match file.read_at(&mut free[..length], offset) {
                 Ok(bytes) => {
+                    checksum.update(&free[..bytes]);
                     self.filled += bytes;
                     return Ok(bytes as u64);
                 }

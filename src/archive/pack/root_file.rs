@@ -29,7 +29,7 @@ impl Packer<'_, '_> {
         // The packer takes the sidecar files of a database off the list of its directory.
         let sidecar_name = |suffix: &str| CString::new([name.as_bytes(), suffix.as_bytes()].concat()).ok();
         let sidecars = SIDECARS.iter().rev().filter_map(|suffix| Some((sidecar_name(suffix)?, FileType::RegularFile)));
-        let mut directory = OpenDirectory { file, metadata, entries: sidecars.collect(), path_length };
+        let mut directory = OpenDirectory { innodb: None, file, metadata, entries: sidecars.collect(), path_length };
         self.pack_entry(&mut directory, &name, FileType::RegularFile)?;
         if directory.entries.is_empty() {
             self.claimed_roots.extend(SIDECARS.map(|suffix| [&path[..], suffix.as_bytes(), b"/"].concat()));

@@ -48,6 +48,7 @@ impl SingleFile {
             Self::Sqlite => b"database.sqlite",
             Self::PostgresDump => b"database.pgdump",
             Self::RedisSnapshot => b"database.rdb",
+            Self::GitBundle => b"git-repository.bundle",
             Self::Export => EXPORT_PATH,
         }
     }
@@ -61,7 +62,7 @@ impl SingleFile {
                 let available = source.peek(MAX_SIZED_DUMP_BYTES + 1)?.len();
                 if available > MAX_SIZED_DUMP_BYTES { UNKNOWN_SIZE } else { available as u64 }
             }
-            Self::PostgresDump | Self::RedisSnapshot => UNKNOWN_SIZE,
+            Self::PostgresDump | Self::RedisSnapshot | Self::GitBundle => UNKNOWN_SIZE,
             Self::Sqlite => sqlite_size(source.peek(SQLITE_HEADER_BYTES)?).unwrap_or(UNKNOWN_SIZE),
         };
         let max_bytes = (self == Self::EtcdSnapshot).then_some(size.saturating_add(MAX_EXCESS_BYTES));

@@ -31,7 +31,7 @@ use crate::details::Details;
 use crate::options::AuditOptions;
 use crate::ordinary::{AllSeries, Job};
 use crate::part::{Part, PartStatus};
-use crate::readiness::Readiness;
+use crate::readiness::readiness_of;
 use crate::run_warnings::run_warnings;
 
 /// No time zone is further from UTC than this.
@@ -99,7 +99,7 @@ fn check_cluster(
     let SetFindings { all: findings, alarms } = checks.findings;
 
     BackupSet {
-        verdict: Readiness::of(&findings, options.fail_on_warning),
+        verdict: readiness_of(&findings, options.fail_on_warning),
         cluster: cluster.id.clone(),
         parts,
         findings,

@@ -20,7 +20,7 @@ use crate::options::AuditOptions;
 use crate::ordinary::Condition;
 use crate::ordinary::{AllSeries, Job, PartContext, Series, report_incomplete};
 use crate::part::{Part, PartStatus};
-use crate::readiness::Readiness;
+use crate::readiness::{Readiness, readiness_of};
 
 /// A job that runs less often still has its turn on one day.
 const MAX_TURN: SignedDuration = SignedDuration::from_hours(24);
@@ -188,7 +188,7 @@ impl PartJobs<'_> {
 
     fn claim(&self, position: usize, series: &Series) -> Claim {
         Claim {
-            verdict: Readiness::of(series.findings(), false),
+            verdict: readiness_of(series.findings(), false),
             has_failed: !series.newest().is_some_and(|newest| newest.passes()),
             is_archive: !self.is_timeless(position),
             is_retired: self.jobs[position].is_retired,

@@ -127,6 +127,11 @@ impl Condition {
     }
 
     fn of_record(record: &ArchiveRecord) -> Self {
+        if has_decayed_since_result(record) {
+            let fix = Some("Replace it with a good copy, or run the backup again.".to_owned());
+            let reason = "`veritar backup` or `veritar prune` has found that it differs from its receipt".to_owned();
+            return Self::Failed(Problem { reason, kind: FindingKind::Damaged, fix });
+        }
         if record.is_intact() {
             return Self::Intact;
         }
@@ -164,6 +169,12 @@ impl Condition {
             Self::Unchecked(_) => "unchecked",
         }
     }
+}
+
+/// Whether a record is a stored result from before another command has found the archive damaged.
+fn has_decayed_since_result(record: &ArchiveRecord) -> bool {
+    let damage = record.receipt.as_ref().and_then(|receipt| receipt.damage.as_deref());
+    record.is_intact() && damage.is_some_and(|damage| damage.outdates(record))
 }
 
 /// Whether an archive is known to have something else than this part of a cluster.

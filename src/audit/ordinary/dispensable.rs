@@ -91,7 +91,7 @@ fn dispensable_in(
     }
     // A size that has collapsed never becomes the usual one, so the backups that show the usual size are kept.
     let newest_full = backups.iter().rposition(|backup| !backup.is_incremental && backup.content_bytes.is_some());
-    if let Some(decline) = newest_full.and_then(|newest| trends::sizes(backups, &|_| false).declines.remove(&newest)) {
+    if let Some(decline) = newest_full.and_then(|newest| trends::sizes(backups, &|_| false).at.remove(&newest)) {
         // The first smaller one shows the usual size to an audit that accepts it.
         let usual =
             backups.iter().take(decline.last_usual + 1).rev().take(KEPT_BACKUPS).chain(backups.get(decline.first_low));

@@ -106,7 +106,7 @@ pub(super) fn extents(group: &Group<'_>, members: &[&Member<'_>], options: &Audi
             Some(_) => content.is_full(last_full),
             None => content.is_full(None) || (!has_own_sign && content.is_too_large_for_changes(later)),
         };
-        let looks_incremental = member.file.describe().receipt.is_some_and(|receipt| receipt.looks_incremental);
+
         let has_members = record.is_some_and(|record| !record.packaging().is_single_file());
 
         let stated = stated_level(group, member.file.describe().path, options);
@@ -123,7 +123,7 @@ pub(super) fn extents(group: &Group<'_>, members: &[&Member<'_>], options: &Audi
                     Extent::Incremental
                 }
             }
-            None if looks_incremental => Extent::OnlyNewFiles,
+
             None if content.zip(last_full).is_some_and(|(own, full)| own.has_only_changes_since(full)) => {
                 Extent::OnlyNewFiles
             }

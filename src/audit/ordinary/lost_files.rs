@@ -73,6 +73,11 @@ pub(super) fn add_essential(losses: &mut Vec<Loss>, backups: &[&Backup], details
             is_reported: true,
             ..Loss::default()
         };
+        // The receipt of an encrypted backup has a lost key too, but not its name.
+        let is_same_key = |known: &Loss| known.is_sealed && known.kind == ItemKind::File && known.bytes == loss.bytes;
+        if let Some(position) = losses.iter().position(|known| is_same_key(known) && known.last.archive == last.path) {
+            losses.remove(position);
+        }
         if !choices.accepts_at(&path, &loss) {
             losses.push(loss);
         }

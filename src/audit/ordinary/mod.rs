@@ -35,6 +35,7 @@ mod parts;
 mod runs;
 mod series_details;
 mod series_finding;
+mod stale;
 mod steps;
 mod trends;
 mod unread;
@@ -56,14 +57,14 @@ use veritar_core::Finding;
 use veritar_core::code::{self, Severity};
 use veritar_history::cluster::{AuditedArchive as _, PartKind};
 use veritar_history::document::{ArchiveRecord, Overall};
-use veritar_history::{AgeLimit, Loss, SeriesTable, date_in};
+use veritar_history::{AgeLimit, AgeOrigin, Loss, SeriesTable, date_in};
 
 use crate::alarms::warns_of_loss;
 use crate::details::Details;
 use crate::losses::{Censuses, HiddenLoss};
 use crate::observations::Observations;
 use crate::options::AuditOptions;
-use crate::readiness::Readiness;
+use crate::readiness::{Readiness, readiness_of};
 use checks::Role;
 use cluster_signs::ClusterSign;
 use series_finding::SeriesFinding;
@@ -204,7 +205,7 @@ impl Series {
         let finding = if is_overlap { finding } else { options.for_series(Some(table)).severities.apply(finding) };
         Self {
             name: table.name.clone(),
-            verdict: Readiness::of([&finding], options.fail_on_warning),
+            verdict: readiness_of([&finding], options.fail_on_warning),
             entries: vec![finding.into()],
             table: Some(table.clone()),
             is_being_written: false,
@@ -284,7 +285,7 @@ impl Series {
     /// Adds a finding that comes from a comparison with other series.
     fn add(&mut self, finding: Finding, options: &AuditOptions) {
         self.entries.push(options.for_series(self.table.as_ref()).severities.apply(finding).into());
-        self.verdict = self.verdict.max(Readiness::of(self.findings(), options.fail_on_warning));
+        self.verdict = self.verdict.max(readiness_of(self.findings(), options.fail_on_warning));
     }
 
     pub(crate) fn existing(&self) -> impl DoubleEndedIterator<Item = &Backup> {
@@ -327,6 +328,8 @@ pub(crate) struct AllSeries<'a> {
     not_clusters: BTreeSet<usize>,
     /// The error for each table that shares a file with another, by its name.
     overlaps: BTreeMap<&'a str, Finding>,
+    /// The directories in which nothing has a schedule or is recent.
+    stale_directories: Vec<String>,
 }
 
 impl<'a> AllSeries<'a> {
@@ -360,7 +363,8 @@ impl<'a> AllSeries<'a> {
                 *sign = None;
             }
         }
-        Self { records, observed, options, groups, not_clusters, overlaps }
+        let stale_directories = stale::directories(groups.iter().map(|(group, _)| group), observed, options);
+        Self { records, observed, options, groups, not_clusters, overlaps, stale_directories }
     }
 
     /// Returns the record indexes of the archives in cold storage whose series has a newer one outside of it.
@@ -377,15 +381,25 @@ impl<'a> AllSeries<'a> {
         context: PartContext<'_>,
         details: &dyn Details,
     ) -> Option<Series> {
-        checks::check_series(group, Role::Part(context), self.records, self.observed, self.options, details)
+        self.check(group, Role::Part(context), details)
+    }
+
+    fn check(&self, group: &Group<'_>, role: Role<'_>, details: &dyn Details) -> Option<Series> {
+        checks::check_series(group, role, self.records, self.observed, &self.stale_directories, self.options, details)
     }
 
     /// Returns the record indexes of the archives that no cluster uses: those that the user has declared to be
-    /// something else, and those that a job is still writing to follow an earlier archive.
+    /// something else, those that a job is still writing to follow an earlier archive, and links to other archives.
     pub(crate) fn outside_clusters(&self) -> BTreeSet<usize> {
         let later_files = self.groups.iter().flat_map(|(group, _)| group.members.iter().skip(1));
         let unfinished = later_files.filter(|member| member.file.is_being_written(self.options.restore_time));
-        unfinished.filter_map(|member| member.file.index()).chain(self.not_clusters.iter().copied()).collect()
+        let is_link = |index: &usize| self.observed.links.contains(self.records[*index].path());
+        let links = self.aliases().into_keys().filter(is_link);
+        unfinished
+            .filter_map(|member| member.file.index())
+            .chain(self.not_clusters.iter().copied())
+            .chain(links)
+            .collect()
     }
 
     pub(crate) fn log(&self) {
@@ -426,14 +440,7 @@ impl<'a> AllSeries<'a> {
                     debug!("the series {} is left out: {reason}", group.series_name());
                     audit.left_out.push((group.name.clone(), reason));
                 }
-                None => match checks::check_series(
-                    group,
-                    Role::Ordinary(*sign),
-                    self.records,
-                    self.observed,
-                    options,
-                    details,
-                ) {
+                None => match self.check(group, Role::Ordinary(*sign), details) {
                     Some(series) if group.is_unread && series.verdict == Readiness::Ready => {
                         let failures = series.findings().filter(|finding| *finding.code == code::AUDIT_OLDER_DAMAGED);
                         audit.warnings.extend(failures.map(|finding| finding.message.clone()));
@@ -471,12 +478,19 @@ impl<'a> AllSeries<'a> {
         selected.is_empty() || selected.iter().any(|name| group.is_meant_by(name))
     }
 
-    /// Next to a cluster, a series only counts if the user has stated it or asked for it.
+    /// Next to a cluster, a lone archive only counts if it is damaged. A restore of a cluster needs no other series.
     fn is_counted(&self, series: &Series, has_cluster: bool) -> bool {
         let options = self.options;
         let is_requested = options.series.counts_all || !options.series.selected.is_empty();
-        let is_stated = series.table.is_some() && options.clusters.is_empty();
-        is_requested || is_stated || !(has_cluster || options.requires_cluster())
+        if is_requested || !(has_cluster || options.requires_cluster()) {
+            return true;
+        }
+        let is_damaged = series.newest().is_some_and(|newest| matches!(newest.condition, Condition::Failed(_)));
+        let is_of_job =
+            series.backups.len() > 1 || series.age_limit.is_some_and(|limit| limit.origin == AgeOrigin::Schedule);
+        let has_receipt = series.newest().is_some_and(|newest| newest.sequence.is_some());
+        let needs_watching = (is_of_job || has_receipt || is_damaged) && !options.accepts_any_age();
+        options.clusters.is_empty() && (series.table.is_some() || needs_watching)
     }
 
     /// Adds the files that belong to no series, and the archives that pass without rules.

@@ -13,7 +13,7 @@ use veritar_history::document::ArchiveRecord;
 
 use super::checks::Role;
 use super::grouping::{File, Group, Member};
-use super::{AllSeries, Backup, checks};
+use super::{AllSeries, Backup};
 
 /// The findings about missing and damaged links of a chain.
 const ABOUT_LINKS: [&Code; 3] = [&code::AUDIT_CHAIN_GAP, &code::AUDIT_NEWEST_FAILED, &code::AUDIT_NEWEST_UNCHECKED];
@@ -89,9 +89,7 @@ impl AllSeries<'_> {
 
     /// Adds the chain that ends with the last member of `group`.
     fn add_chain(&self, group: &Group<'_>, search: &mut ChainSearch) {
-        let checked =
-            checks::check_series(group, Role::Ordinary(None), self.records, self.observed, self.options, &self.records);
-        let Some(series) = checked else { return };
+        let Some(series) = self.check(group, Role::Ordinary(None), &self.records) else { return };
         let links = series.chain_to(series.newest());
         let (Some(first), Some(newest)) = (links.first(), links.last()) else { return };
 

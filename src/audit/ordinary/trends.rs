@@ -1,23 +1,13 @@
-//! Follows the size and the compression ratio through the backups of a series, to notice when either drops.
-//!
-//! A backup whose value has dropped does not count towards the usual value. Otherwise a volume that stays unmounted for
-//! a week would make empty backups look normal.
+//! Follows the size and the compression ratio through the backups of a series, each as a [`Trend`].
 
 use std::collections::BTreeMap;
 
-use jiff::{SignedDuration, Timestamp};
+use jiff::Timestamp;
 use veritar_core::LayerFormat;
 use veritar_history::document::ArchiveRecord;
-use veritar_history::{BackupSize, is_much_smaller, usual_size};
+use veritar_history::{BackupSize, FindDrop, Shrinkage, Trend, TrendStep, is_much_smaller, usual_size};
 
 use super::backup::Backup;
-
-/// A lower value becomes the usual one after it has lasted for this long, and for [`SETTLING_BACKUPS`].
-const SETTLING_TIME: SignedDuration = SignedDuration::from_hours(30 * 24);
-const SETTLING_BACKUPS: usize = 5;
-
-/// A value that is lower by more than this factor never becomes the usual one, because next to nothing is left.
-const MAX_SETTLED_FACTOR: u64 = 100;
 
 /// The ratio of less content than this depends more on the headers of the archive than on the data.
 const MIN_BYTES_FOR_RATIO: u64 = 16 << 10;
@@ -34,11 +24,13 @@ const COMPRESSIBLE: u64 = 150;
 /// If the ratio is below this, about half of the data or more may be encrypted.
 const HALF_ENCRYPTED: u64 = 200;
 
+/// Content that has grown by this fraction may compress worse because of the new files.
+const GROWTH_DIVISOR: u64 = 4;
+
 /// A value that is far below the usual one.
 #[derive(Debug, Clone, Copy)]
 pub(super) struct Decline {
-    pub(super) value: u64,
-    pub(super) usual: u64,
+    pub(super) shrinkage: Shrinkage,
     /// The position of the last backup before the decline.
     pub(super) last_usual: usize,
     /// The position of the first backup with the lower value.
@@ -47,16 +39,16 @@ pub(super) struct Decline {
 
 /// The declines of one quantity.
 #[derive(Default)]
-pub(super) struct Trend {
+pub(super) struct Declines {
     /// The backups whose value has dropped, by their positions.
-    pub(super) declines: BTreeMap<usize, Decline>,
+    pub(super) at: BTreeMap<usize, Decline>,
     /// The last decline that has lasted long enough to become the usual value.
     pub(super) settled: Option<Decline>,
 }
 
-struct Sample<T> {
+struct Sample {
     position: usize,
-    value: T,
+    value: BackupSize,
     time: Option<Timestamp>,
 }
 
@@ -64,14 +56,14 @@ struct Sample<T> {
 pub(super) type AcceptedDrops<'a> = &'a dyn Fn(usize) -> bool;
 
 /// Follows the size of the content of the intact full backups.
-pub(super) fn sizes(backups: &[Backup], is_accepted: AcceptedDrops<'_>) -> Trend {
+pub(super) fn sizes(backups: &[Backup], is_accepted: AcceptedDrops<'_>) -> Declines {
     let full = backups.iter().enumerate().filter(|(_, backup)| !backup.is_incremental);
     let samples = full.filter_map(|(position, backup)| {
         // Without a time, the size of what may be an increment never becomes the usual one.
         let time = if backup.has_only_new_files { None } else { backup.start() };
         Some(Sample { position, value: backup.size()?, time })
     });
-    follow(samples, shrinkage, is_accepted)
+    follow(samples, Trend::HALVED, is_accepted)
 }
 
 /// Follows a number that `count` reads from the intact backups.
@@ -79,16 +71,12 @@ pub(super) fn counts(
     backups: &[Backup],
     count: &dyn Fn(&Backup) -> Option<u64>,
     is_accepted: AcceptedDrops<'_>,
-) -> Trend {
+) -> Declines {
     let intact = backups.iter().enumerate().filter(|(_, backup)| backup.is_comparable);
     let samples = intact.filter_map(|(position, backup)| {
         Some(Sample { position, value: BackupSize::new(count(backup)?, None), time: backup.start() })
     });
-    follow(samples, shrinkage, is_accepted)
-}
-
-fn shrinkage(size: BackupSize, earlier: &[BackupSize]) -> Option<(u64, u64)> {
-    size.change_since(BackupSize::usual(earlier)?).shrinkage()
+    follow(samples, Trend::HALVED, is_accepted)
 }
 
 /// Compares the file size of the first intact full backup with those of the backups before it, whose content is
@@ -98,13 +86,9 @@ pub(super) fn file_size_of_first(backups: &[Backup], is_sample: &dyn Fn(&Backup)
     let (position, first) = full().find(|(_, backup)| backup.content_bytes.is_some())?;
     let earlier = full().take_while(|(other, _)| *other < position).filter(|(_, backup)| is_sample(backup));
     let earlier: Vec<u64> = earlier.map(|(_, backup)| backup.bytes).collect();
-    let decline = Decline {
-        value: first.bytes,
-        usual: usual_size(&earlier)?,
-        last_usual: position.checked_sub(1)?,
-        first_low: position,
-    };
-    is_much_smaller(decline.value, decline.usual).then_some((position, decline))
+    let shrinkage = Shrinkage::once(first.bytes, usual_size(&earlier)?, first.start());
+    let decline = Decline { shrinkage, last_usual: position.checked_sub(1)?, first_low: position };
+    is_much_smaller(shrinkage.value, shrinkage.usual).then_some((position, decline))
 }
 
 /// Compares the file size of the newest backup with those of the others, for files that cannot be read.
@@ -115,7 +99,7 @@ pub(super) fn file_size_of_newest(backups: &[Backup], is_accepted: AcceptedDrops
         value: BackupSize::new(backup.bytes, None),
         time: backup.start(),
     });
-    follow(samples, shrinkage, is_accepted).declines.remove(&backups.len().checked_sub(1)?)
+    follow(samples, Trend::HALVED, is_accepted).at.remove(&backups.len().checked_sub(1)?)
 }
 
 /// Follows the compression ratio of the backups that are compressed in the same way as `newest`.
@@ -124,8 +108,9 @@ pub(super) fn ratios(
     newest: &ArchiveRecord,
     records: &[ArchiveRecord],
     is_accepted: AcceptedDrops<'_>,
-) -> Trend {
+) -> Declines {
     let mut samples = Vec::new();
+    let (mut grown, mut previous_bytes) = (Vec::new(), None);
     let mut full_bytes = 0;
     for (position, backup) in backups.iter().enumerate() {
         let record = backup.record.and_then(|index| records.get(index));
@@ -140,10 +125,14 @@ pub(super) fn ratios(
             && compressions(record) == compressions(newest)
             && let Some(value) = content_bytes.saturating_mul(PERCENT).checked_div(backup.bytes)
         {
-            samples.push(Sample { position, value, time: backup.start() });
+            samples.push(Sample { position, value: BackupSize::new(value, None), time: backup.start() });
+            let before = previous_bytes.replace(content_bytes).unwrap_or(content_bytes);
+            if content_bytes.saturating_sub(before) >= before / GROWTH_DIVISOR {
+                grown.push(position);
+            }
         }
     }
-    follow(samples.into_iter(), collapse, is_accepted)
+    follow(samples.into_iter(), collapse, &|position| grown.contains(&position) || is_accepted(position))
 }
 
 /// Returns the compression formats of an archive, including the one inside OpenPGP.
@@ -158,50 +147,34 @@ fn compressions(record: &ArchiveRecord) -> Vec<&str> {
     names.collect()
 }
 
-fn collapse(ratio: u64, earlier: &[u64]) -> Option<(u64, u64)> {
-    let usual = usual_size(earlier)?;
+fn collapse(ratio: BackupSize, earlier: &[BackupSize]) -> Option<(u64, u64)> {
+    let (ratio, usual) = (ratio.content, BackupSize::usual(earlier)?.content);
     let is_all_encrypted = ratio < INCOMPRESSIBLE && usual >= COMPRESSIBLE;
     let has_collapsed = is_all_encrypted || (ratio < HALF_ENCRYPTED && is_much_smaller(ratio, usual));
     has_collapsed.then_some((ratio, usual))
 }
 
-/// `find_drop` compares a value with the usual ones. If it has dropped, it returns the two numbers that show it.
-fn follow<T: Copy>(
-    samples: impl Iterator<Item = Sample<T>>,
-    find_drop: impl Fn(T, &[T]) -> Option<(u64, u64)>,
-    is_accepted: AcceptedDrops<'_>,
-) -> Trend {
+fn follow(samples: impl Iterator<Item = Sample>, find_drop: FindDrop, is_accepted: AcceptedDrops<'_>) -> Declines {
+    let mut declines = Declines::default();
     let mut trend = Trend::default();
-    let mut usual_values: Vec<T> = Vec::new();
-    let mut last_usual = 0;
-    let mut first_low = None;
-    // These are the times of the backups since `last_usual`.
-    let mut low_times: Vec<Option<Timestamp>> = Vec::new();
-
+    let (mut last_usual, mut first_low) = (0, 0);
     for Sample { position, value, time } in samples {
-        if let Some((value, usual)) = find_drop(value, &usual_values) {
-            let decline = Decline { value, usual, last_usual, first_low: *first_low.get_or_insert(position) };
-            low_times.push(time);
-            if is_accepted(position) {
-                trend.settled = None;
-            } else if has_settled(decline, &low_times) {
-                trend.settled = Some(decline);
-            } else {
-                trend.declines.insert(position, decline);
+        match trend.add(value, time, find_drop) {
+            TrendStep::Usual => {}
+            TrendStep::Low(_) | TrendStep::Settled(_) if is_accepted(position) => {
+                trend.restart(value);
+                declines.settled = None;
+            }
+            TrendStep::Settled(shrinkage) => declines.settled = Some(Decline { shrinkage, last_usual, first_low }),
+            TrendStep::Low(shrinkage) => {
+                if shrinkage.runs == 1 {
+                    first_low = position;
+                }
+                declines.at.insert(position, Decline { shrinkage, last_usual, first_low });
                 continue;
             }
-            usual_values.clear();
         }
-        usual_values.push(value);
         last_usual = position;
-        first_low = None;
-        low_times.clear();
     }
-    trend
-}
-
-fn has_settled(decline: Decline, low_times: &[Option<Timestamp>]) -> bool {
-    let [Some(first), .., Some(last)] = low_times else { return false };
-    let has_lasted = low_times.len() >= SETTLING_BACKUPS && last.duration_since(*first) >= SETTLING_TIME;
-    has_lasted && decline.value >= decline.usual / MAX_SETTLED_FACTOR
+    declines
 }

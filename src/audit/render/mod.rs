@@ -8,7 +8,6 @@ mod series_json;
 mod text;
 
 use serde_json::Value;
-use veritar_history::document::Overall;
 use veritar_report::{Headline, schema_of};
 
 use crate::readiness::Readiness;
@@ -25,23 +24,12 @@ pub fn audit_schema() -> Value {
     schema_of::<AuditDocument<'static>>()
 }
 
-impl From<Readiness> for Overall {
-    fn from(readiness: Readiness) -> Self {
-        match readiness {
-            Readiness::Ready => Self::Pass,
-            Readiness::NotReady => Self::Fail,
-            Readiness::Undecided => Self::Inconclusive,
-        }
-    }
-}
-
-impl From<Readiness> for Headline {
-    fn from(readiness: Readiness) -> Self {
-        let title = match readiness {
-            Readiness::Ready => "Ready to restore",
-            Readiness::NotReady => "Not ready to restore",
-            Readiness::Undecided => "Undecided",
-        };
-        Self { title, verdict: readiness.into() }
-    }
+/// Returns the heading of a report with this verdict.
+pub fn headline(readiness: Readiness) -> Headline {
+    let title = match readiness {
+        Readiness::Ready => "Ready to restore",
+        Readiness::NotReady => "Not ready to restore",
+        _ => "Undecided",
+    };
+    Headline { title, verdict: readiness.into() }
 }

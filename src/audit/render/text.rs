@@ -355,7 +355,7 @@ pub(crate) fn word(verdict: Readiness) -> &'static str {
     match verdict {
         Readiness::Ready => "ready",
         Readiness::NotReady => "not ready",
-        Readiness::Undecided => "undecided",
+        _ => "undecided",
     }
 }
 
@@ -363,7 +363,7 @@ pub(crate) fn styled(verdict: Readiness) -> String {
     let style = match verdict {
         Readiness::Ready => GREEN,
         Readiness::NotReady => RED,
-        Readiness::Undecided => YELLOW,
+        _ => YELLOW,
     };
     format!("{style}{}{style:#}", word(verdict).to_uppercase())
 }

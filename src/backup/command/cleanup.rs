@@ -8,7 +8,7 @@ use std::path::{Path, PathBuf};
 
 use veritar_core::escaped_path;
 
-use super::created::{AbsentPath, CreatedPath, Doubt};
+use super::created::{AbsentPath, Content, CreatedPath, Doubt};
 use crate::context::BackupContext;
 use crate::error::BackupError;
 use crate::publish::{PathRecord, RecordedPath, Target};
@@ -20,7 +20,7 @@ pub(super) struct Cleanup {
     record: Option<PathRecord>,
     /// The paths of earlier runs that still exist. Their `later_runs` already includes this run.
     leftovers: Vec<RecordedPath>,
-    /// The path of this run, if it may be deleted only after the archive is published.
+    /// The path of this run, until it is known what has become of the archive.
     postponed: Option<(PathBuf, CreatedPath)>,
 }
 
@@ -29,6 +29,14 @@ pub(super) struct Cleanup {
 pub(super) struct PendingRemoval {
     path: PathBuf,
     observed: Result<AbsentPath, Doubt>,
+}
+
+/// Where else the content of the path is at the end of a run.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(super) enum PathCopy {
+    Published,
+    InFailedArchive,
+    None,
 }
 
 impl Cleanup {
@@ -80,8 +88,7 @@ impl Cleanup {
         Ok(Some(PendingRemoval { observed: AbsentPath::observe(&path), path }))
     }
 
-    /// Deletes the path if the command created it, and warns if that cannot be proved. If the path may hold the only
-    /// copy of its data, the deletion is left to [`Self::finish_postponed`].
+    /// Leaves the path to [`Self::finish_postponed`] if the command created it, and warns if that cannot be proved.
     pub(super) fn finish(&mut self, pending: PendingRemoval, context: &BackupContext) {
         let PendingRemoval { path, observed } = pending;
         if is_absent(&path) {
@@ -89,8 +96,7 @@ impl Cleanup {
         }
 
         match observed.and_then(AbsentPath::prove_created) {
-            Ok(created) if created.may_be_the_only_copy() => self.postponed = Some((path, created)),
-            Ok(created) => self.remove(&path, created, context),
+            Ok(created) => self.postponed = Some((path, created)),
             Err(doubt) => {
                 context.add_warning(format!(
                     "{} was not deleted, because veritar cannot prove that the command created it: {doubt}; \
@@ -102,11 +108,19 @@ impl Cleanup {
         }
     }
 
-    /// Deletes the path whose removal was postponed. If no archive was published, the path is kept and a warning is
+    pub(super) fn has_postponed(&self) -> bool {
+        self.postponed.is_some()
+    }
+
+    /// Deletes the path whose removal was postponed. If that might lose data, the path is kept and a warning is
     /// returned.
-    pub(super) fn finish_postponed(&mut self, is_published: bool, context: &BackupContext) -> Option<String> {
+    pub(super) fn finish_postponed(&mut self, copy: PathCopy, context: &BackupContext) -> Option<String> {
         let (path, created) = self.postponed.take()?;
-        if is_published {
+        let is_dispensable = match (copy, created.content()) {
+            (PathCopy::Published, _) | (_, Content::Empty) | (PathCopy::InFailedArchive, Content::New) => true,
+            (PathCopy::InFailedArchive, Content::MayBeOlder) | (PathCopy::None, _) => false,
+        };
+        if is_dispensable {
             self.remove(&path, created, context);
             return None;
         }

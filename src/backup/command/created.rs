@@ -111,8 +111,8 @@ impl AbsentPath {
             parent,
             parent_path,
         };
-        let has_older_content = tree.check_all_entries()? == ContentAge::MayBeOlder;
-        Ok(CreatedPath { tree, has_older_content })
+        let content = tree.check_all_entries()?;
+        Ok(CreatedPath { tree, content })
     }
 }
 
@@ -120,14 +120,12 @@ impl AbsentPath {
 #[derive(Debug)]
 pub(super) struct CreatedPath {
     tree: Tree,
-    has_older_content: bool,
+    content: Content,
 }
 
 impl CreatedPath {
-    /// Returns whether any file has a modification time from before the run. Such a file was either copied, or moved
-    /// from another file system. The two cases cannot be told apart, so the file may be the only copy of its data.
-    pub(super) fn may_be_the_only_copy(&self) -> bool {
-        self.has_older_content
+    pub(super) fn content(&self) -> Content {
+        self.content
     }
 
     /// Deletes the path. Each entry is checked again first, because other programs may still change the directory.
@@ -145,6 +143,7 @@ struct CheckedEntry<'a> {
     name: &'a OsStr,
     is_directory: bool,
     modified: Option<SystemTime>,
+    bytes: u64,
 }
 
 type Visitor<'v> = dyn FnMut(CheckedEntry<'_>) -> io::Result<()> + 'v;
@@ -172,27 +171,32 @@ struct OpenDirectory {
     unvisited: Vec<OsString>,
 }
 
-/// The age of the data in a tree, according to the modification times of its files.
-#[derive(Clone, Copy, PartialEq, Eq)]
-enum ContentAge {
+/// The data in a tree, according to the sizes and the modification times of its files.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+pub(super) enum Content {
+    /// It has at most empty files, which were modified during the run.
+    Empty,
     /// Every file was modified during the run.
     New,
-    /// At least one file has an earlier or unknown modification time.
+    /// At least one file has an earlier or unknown modification time. It was either copied, or moved from another file
+    /// system. The two cases cannot be told apart, so the file may be the only copy of its data.
     MayBeOlder,
 }
 
 impl Tree {
     /// Proves that every entry is on the expected mount and was created during the run. [`Self::walk`] performs these
     /// checks, and fails if any entry does not pass. The same walk also finds out how old the data in the files is.
-    fn check_all_entries(&self) -> Result<ContentAge, Doubt> {
-        let mut age = ContentAge::New;
+    fn check_all_entries(&self) -> Result<Content, Doubt> {
+        let mut content = Content::Empty;
         self.walk(&mut |entry| {
             if !entry.is_directory && entry.modified.is_none_or(|time| time <= self.start) {
-                age = ContentAge::MayBeOlder;
+                content = Content::MayBeOlder;
+            } else if entry.bytes > 0 {
+                content = content.max(Content::New);
             }
             Ok(())
         })?;
-        Ok(age)
+        Ok(content)
     }
 
     /// Checks each entry and passes it to `visit`. A directory is visited after its content. The walk stops at the
@@ -208,7 +212,8 @@ impl Tree {
                 open_directories.extend(subdirectory);
             } else {
                 let parent = open_directories.last().map_or(&self.parent, |parent| &parent.file);
-                let entry = CheckedEntry { parent, name: &directory.name, is_directory: true, modified: None };
+                let entry =
+                    CheckedEntry { parent, name: &directory.name, is_directory: true, modified: None, bytes: 0 };
                 visit(entry).map_err(Doubt::io(&directory.path))?;
             }
         }
@@ -233,7 +238,8 @@ impl Tree {
         self.check_age(&path, &metadata)?;
 
         if !metadata.is_dir() {
-            let entry = CheckedEntry { parent, name, is_directory: false, modified: metadata.modified().ok() };
+            let (modified, bytes) = (metadata.modified().ok(), metadata.len());
+            let entry = CheckedEntry { parent, name, is_directory: false, modified, bytes };
             visit(entry).map_err(Doubt::io(&path))?;
             return Ok(None);
         }

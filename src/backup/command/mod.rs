@@ -5,7 +5,7 @@
 //!       └───► file or directory ────┴──► archive
 //! ```
 //! veritar does not know in advance what kind of data this is, so all rule sets apply. If the command created the file
-//! or directory, veritar deletes it after reading it.
+//! or directory, veritar deletes it once an archive has all of it. After a failure, that is the failed archive.
 
 mod cleanup;
 mod created;
@@ -30,7 +30,7 @@ use crate::naming::{command_series, named_archive_name, sanitize};
 use crate::product::{Inspection, PlannedStep, Product, ProductReport};
 use crate::product_file;
 use crate::publish::Target;
-use cleanup::{Cleanup, PendingRemoval};
+use cleanup::{Cleanup, PathCopy, PendingRemoval};
 
 const BACKUP_ACTION: &str = "run the backup command";
 
@@ -153,6 +153,36 @@ impl CommandBackup {
         PreparedPath { result, pending_removal }
     }
 
+    /// Packs what a command has left at its path before it failed with `error`. It may have moved files there.
+    fn rescue(
+        &self,
+        error: BackupError,
+        context: &BackupContext,
+        out: &mut dyn Write,
+    ) -> Result<ProductReport, BackupError> {
+        let Some(path) = self.options.path.as_deref().filter(|path| product_file::exists(path)) else {
+            return Err(error);
+        };
+        if error.is_stopped() {
+            return Err(error);
+        }
+        match self.copy(path, context, out) {
+            Ok(report) => Ok(ProductReport { failure: Some(error), ..report }),
+            Err(_) => Err(error),
+        }
+    }
+
+    fn remove_path(&mut self, context: &BackupContext, copy: PathCopy) -> ProductReport {
+        // If the run ended after the command but before `write_archive`, the output of the command is still there.
+        if let Some(PreparedPath { pending_removal: Some(pending_removal), .. }) = self.prepared.take() {
+            self.cleanup.finish(pending_removal, context);
+        }
+        let postponed_warning = self.cleanup.finish_postponed(copy, context);
+        let mut warnings = context.take_warnings();
+        warnings.extend(postponed_warning.map(Into::into));
+        ProductReport { warnings, ..ProductReport::default() }
+    }
+
     fn read_action(path: &Path) -> String {
         format!("read {}", escaped_path(path))
     }
@@ -201,6 +231,8 @@ impl Product for CommandBackup {
             for operand in line.tar_operands().iter().filter(|operand| product_file::exists(operand)) {
                 scope.add_path(absolute(operand).as_os_str().as_encoded_bytes());
             }
+            let has_hidden_options = std::env::var_os("TAR_OPTIONS").is_some_and(|options| !options.is_empty());
+            inspection.may_select_changes = path.is_some() || has_hidden_options || !line.is_plain_tar();
             inspection.incremental_mode = line.incremental_mode();
             inspection.newer_than = line.only_date();
             inspection.source = line.source_tree();
@@ -245,16 +277,16 @@ impl Product for CommandBackup {
         let PreparedPath { result, pending_removal } =
             self.prepared.take().unwrap_or_else(|| self.prepare_path(context));
 
-        let written = result.and_then(|()| match (&self.options.path, &self.options.command) {
-            (Some(path), _) => self.copy(path, context, out),
-            (None, Some(command)) => {
+        let written = match (result, &self.options.path, &self.options.command) {
+            (Err(error), ..) if pending_removal.is_some() => self.rescue(error, context, out),
+            (Err(error), ..) => Err(error),
+            (Ok(()), Some(path), _) => self.copy(path, context, out),
+            (Ok(()), None, Some(command)) => {
                 context.stream_backup(BACKUP_ACTION, command, out).map(|_| ProductReport::default())
             }
-            (None, None) => Err(BackupError::not_inspected()),
-        });
+            (Ok(()), None, None) => Err(BackupError::not_inspected()),
+        };
 
-        // This deletes the path if the command provably created it, even after a failure. If its files may be the only
-        // copy of their data, the deletion is postponed to `clean_up`, which requires a published archive.
         if let Some(pending_removal) = pending_removal {
             self.cleanup.finish(pending_removal, context);
         }
@@ -262,15 +294,15 @@ impl Product for CommandBackup {
     }
 
     fn clean_up(&mut self, context: &BackupContext, is_published: bool) -> ProductReport {
-        // If the run ended after the command but before `write_archive`, the output of the command is still there.
-        if let Some(PreparedPath { pending_removal: Some(pending_removal), .. }) = self.prepared.take() {
-            self.cleanup.finish(pending_removal, context);
-        }
-        let postponed_warning = self.cleanup.finish_postponed(is_published, context);
+        self.remove_path(context, if is_published { PathCopy::Published } else { PathCopy::None })
+    }
 
-        let mut warnings = context.take_warnings();
-        warnings.extend(postponed_warning.map(Into::into));
-        ProductReport { warnings, ..ProductReport::default() }
+    fn waits_for_failed_archive(&self) -> bool {
+        self.cleanup.has_postponed()
+    }
+
+    fn clean_up_after_keeping(&mut self, context: &BackupContext) -> ProductReport {
+        self.remove_path(context, PathCopy::InFailedArchive)
     }
 }
 
@@ -392,13 +424,15 @@ mod tests {
     }
 
     #[test]
-    fn the_output_is_deleted_if_the_run_ends_before_it_is_read() {
-        let source = tempfile::tempdir().unwrap();
-        let path = source.path().join("dump");
-        let mut product = backup_of(&path, Some("echo rows > $0"));
-        product.create_data(&context());
-        assert!(path.exists());
-        product.clean_up(&context(), false);
-        assert!(!path.exists());
+    fn only_empty_output_is_deleted_if_the_run_ends_before_it_is_read() {
+        for (script, stays) in [("echo rows > $0", true), ("mkdir $0; : > $0/table", false)] {
+            let source = tempfile::tempdir().unwrap();
+            let path = source.path().join("dump");
+            let mut product = backup_of(&path, Some(script));
+            product.create_data(&context());
+            assert!(path.exists());
+            product.clean_up(&context(), false);
+            assert_eq!(path.exists(), stays, "{script}");
+        }
     }
 }

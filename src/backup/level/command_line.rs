@@ -81,6 +81,32 @@ impl CommandLine {
         }
     }
 
+    /// Whether the command is tar itself, and packs all files below its operands. An option that selects by a date or
+    /// by a list, or that removes the packed files, can leave only the latest changes.
+    pub(crate) fn is_plain_tar(&self) -> bool {
+        /// The shortest abbreviations of those options in GNU tar and bsdtar.
+        const SELECTING: [&str; 9] = [
+            "--files",
+            "--exclude-fr",
+            "--remo",
+            "--star",
+            "--older",
+            "--incr",
+            "--include",
+            "--add-file",
+            "--no-recurs",
+        ];
+
+        let mut commands = self.0.iter().filter(|words| !words.is_empty());
+        let (Some(words), None) = (commands.next(), commands.next()) else { return false };
+        let Some((program, arguments)) = words.split_first() else { return false };
+        let selects = |word: &String| word.starts_with('@') || SELECTING.iter().any(|option| word.starts_with(option));
+        let has_list = tar_arguments(words)
+            .iter()
+            .any(|argument| matches!(argument, TarArgument::ExcludeFrom | TarArgument::FilesFrom));
+        is_tar(program) && self.incremental_mode().is_none() && !has_list && !arguments.iter().any(selects)
+    }
+
     /// Returns the value of `--newer`, if the command runs only one tar, and always gives it that option.
     pub(crate) fn only_date(&self) -> Option<String> {
         let mut tars = self.0.iter().filter(|words| words.iter().any(|word| is_tar(word)));
@@ -192,6 +218,8 @@ enum TarArgument<'a> {
     LevelZero,
     Snapshot(&'a str),
     ExcludeFrom,
+    /// A list of the files to pack, or the first of them.
+    FilesFrom,
     Directory(&'a str),
     Operand(&'a str),
 }
@@ -216,6 +244,7 @@ fn tar_arguments(words: &[String]) -> Vec<TarArgument<'_>> {
         'C' => Some(TarArgument::Directory(value)),
         'N' => Some(TarArgument::Newer(value)),
         'X' => Some(TarArgument::ExcludeFrom),
+        'T' | 'K' => Some(TarArgument::FilesFrom),
         _ => None,
     };
 
@@ -272,6 +301,19 @@ mod tests {
         assert_eq!(scope("pg_dump -T log"), scope("pg_dump --exclude-table=log"));
         assert!(!scope("pg_dump -t a").covers(&scope("pg_dump -t a -t b")));
         assert_eq!(scope("tar -cX list app"), scope("tar -c --exclude-from other app"));
+    }
+
+    #[test]
+    fn only_tar_itself_without_a_selection_is_plain() {
+        let is_plain = |line: &str| CommandLine::of_words(line.split(' ').map(str::to_owned).collect()).is_plain_tar();
+        for plain in ["tar -cz site", "/bin/tar cf - -C /srv site", "tar -c --exclude cache site"] {
+            assert!(is_plain(plain), "{plain}");
+        }
+        let options = ["-T list", "-zT list", "--files-from=list", "-X list", "--remove-files", "-N now", "-g state"];
+        for option in options {
+            assert!(!is_plain(&format!("tar -c {option} site")), "{option}");
+        }
+        assert!(!is_plain("ssh host tar -c site") && !is_plain("sh pack.sh"));
     }
 
     #[test]

@@ -1,6 +1,6 @@
 //! Compares the files of a tar with those of the earlier backups of its job.
 
-use veritar_history::document::{ChainPosition, Receipt};
+use veritar_history::document::Receipt;
 use veritar_history::{Absence, ArchivedFiles, PathSample};
 
 use super::{EarlierBackups, LevelEvidence, MissingFiles};
@@ -66,36 +66,6 @@ fn explain(
 pub(super) fn resembles_full_backup(evidence: &LevelEvidence<'_>, earlier: &EarlierBackups<'_>) -> bool {
     let sample = earlier.last_full().and_then(|full| sample_of(full, earlier));
     evidence.files.zip(sample).is_some_and(|(files, sample)| files.repeats_most_of(&sample))
-}
-
-/// Returns the place of an archive in a chain that nobody has stated, if it or an earlier one has raised a doubt.
-pub(super) fn possible_position(
-    receipt: &Receipt,
-    evidence: &LevelEvidence<'_>,
-    earlier: &EarlierBackups<'_>,
-) -> Option<ChainPosition> {
-    let previous = earlier.of_job.last()?;
-    // A narrower scope explains the missing files.
-    let full = earlier.of_job.iter().rfind(|full| is_reference(full)).filter(|full| receipt.covers(full));
-    let is_incremental = full.is_some_and(|full| looks_like_increment_of(full, evidence, earlier));
-    let doubted = open_doubt(earlier).or(is_incremental.then_some(&receipt.archive))?;
-    let builds_on = if is_incremental { vec![previous.archive.clone()] } else { Vec::new() };
-    Some(ChainPosition { is_incremental, builds_on, doubted: Some(doubted.clone()), ..ChainPosition::default() })
-}
-
-fn looks_like_increment_of(full: &Receipt, evidence: &LevelEvidence<'_>, earlier: &EarlierBackups<'_>) -> bool {
-    let Some(files) = evidence.files else { return false };
-    let Some(sample) = sample_of(full, earlier) else { return false };
-    files.has_only_changes_since(&sample, full.created.as_second())
-        || explain(&files.absent_samples(&sample), full, files, evidence) == MissingFiles::LeftOut
-}
-
-/// Returns the archive that has raised a doubt, unless the user has confirmed that one or a later one.
-fn open_doubt<'a>(earlier: &EarlierBackups<'a>) -> Option<&'a String> {
-    let compared = earlier.of_job.iter().copied().filter(|receipt| receipt.was_compared());
-    let doubted = compared.clone().next_back()?.doubted_archive()?;
-    let mut since = compared.skip_while(|receipt| receipt.archive != *doubted);
-    since.all(|receipt| receipt.doubted_archive().is_some()).then_some(doubted)
 }
 
 /// Whether later archives are compared with this one.

@@ -1,26 +1,28 @@
 //! Decides whether a backup is full or incremental, and which archive it builds on.
 //!
-//! A backup is full unless the user, `--newer` or tar's *snapshot file* say otherwise. If its files suggest an
-//! increment all the same, that is a *doubt*, which stops all deletions until the user settles it.
+//! A backup counts as full unless the user, `--newer` or tar's *snapshot file* say otherwise. Whether it is also known
+//! to be full, and so may replace other archives, is a question of its [basis].
 //!
 //! tar makes a full backup if its snapshot file is missing, and otherwise builds on the run that wrote that file. The
 //! directory listings in the archive are weaker evidence, because tar leaves out an unchanged file that it was given by
 //! name without listing it. With `--newer`, an archive is full only if it has all of its chain's files that exist.
 
+mod basis;
 mod command_line;
 mod comparison;
 mod source_tree;
 
+pub(crate) use basis::basis_of_old_receipt;
 pub(crate) use command_line::CommandLine;
 pub use command_line::IncrementalMode;
 pub use source_tree::{MissingFiles, Source, SourceTree};
 
 use jiff::{SignedDuration, Timestamp};
 use veritar_core::code;
-use veritar_history::document::{ChainPosition, Receipt};
+use veritar_history::document::{ChainPosition, LevelBasis, Receipt};
 use veritar_history::{ArchivedFiles, ChainLink, Facts, InnerSnapshotArchive, Level, MemberHashes, SnapshotArchive};
 
-use comparison::{compare_with_chain, possible_position, resembles_full_backup};
+use comparison::{compare_with_chain, resembles_full_backup};
 
 /// A script normally touches the file for `tar --newer` this soon after its backup.
 const PROMPT_TOUCH: SignedDuration = SignedDuration::from_secs(2);
@@ -42,6 +44,8 @@ pub struct SnapshotChange {
 pub struct LevelEvidence<'a> {
     /// The level that the user has stated.
     pub stated: Option<Level>,
+    /// Whether a command of the user has chosen the data, and may have chosen only the latest changes.
+    pub may_select_changes: bool,
     /// The incremental mode in the options of the command, if it has one.
     pub mode: Option<&'a IncrementalMode>,
     /// The snapshot file before and after the run, if tar has written it on this machine.
@@ -94,7 +98,7 @@ pub(crate) fn may_be_incremental(mode: Option<&IncrementalMode>, previous: &Rece
     mode.is_some() || previous.chain.is_some() || previous.archive_facts().listing.is_some()
 }
 
-/// Records the level of a backup in its `receipt`, if its job may be incremental.
+/// Records the level of a backup in its `receipt`, which must have the report on the archive.
 pub fn record_level(receipt: &mut Receipt, evidence: &LevelEvidence<'_>, earlier: &EarlierBackups<'_>) -> LevelResult {
     let previous = earlier.of_job.last().copied();
     let inner = inner_archives(evidence, previous);
@@ -104,13 +108,19 @@ pub fn record_level(receipt: &mut Receipt, evidence: &LevelEvidence<'_>, earlier
     let is_stated_increment = evidence.stated == Some(Level::Incremental);
     if let Some(files) = evidence.files {
         let paths = receipt.paths.insert(Box::new(files.sample().clone()));
-        paths.previous_backup = previous.map(|previous| previous.created.as_second());
+
         if uses_newer || is_stated_increment || (!tars.is_empty() && evidence.snapshot.is_none()) {
             paths.members = files.members_to_store();
         }
     }
-    if evidence.mode.is_none() && tars.is_empty() && !is_stated_increment {
-        record_doubt(receipt, evidence, earlier);
+    let has_chain = evidence.mode.is_some() || !tars.is_empty() || is_stated_increment;
+    let is_proved = has_chain || !evidence.may_select_changes || basis::content_proves_full(receipt);
+    receipt.level = Some(match evidence.stated {
+        Some(_) => LevelBasis::Stated,
+        None if is_proved => LevelBasis::Proved,
+        None => LevelBasis::Unknown,
+    });
+    if !has_chain {
         return LevelResult::default();
     }
 
@@ -146,16 +156,6 @@ pub fn record_level(receipt: &mut Receipt, evidence: &LevelEvidence<'_>, earlier
         && !evidence.always_uses_newer
         && resembles_full_backup(evidence, earlier);
     LevelResult { may_omit_unlisted_files: !has_all_unlisted_files, is_unproved, may_exclude_files }
-}
-
-/// Records whether the files of a backup cast doubt on its being full. With `--level full`, one confirmation lasts.
-fn record_doubt(receipt: &mut Receipt, evidence: &LevelEvidence<'_>, earlier: &EarlierBackups<'_>) {
-    let was_confirmed = earlier.of_job.iter().any(|earlier| earlier.facts.contains_key(Receipt::CONFIRMED_FACT));
-    if evidence.stated == Some(Level::Full) && was_confirmed {
-        receipt.add_fact(Receipt::CONFIRMED_FACT, "full".to_owned());
-    } else {
-        receipt.possible_chain = possible_position(receipt, evidence, earlier);
-    }
 }
 
 impl EarlierBackups<'_> {

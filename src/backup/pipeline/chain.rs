@@ -2,8 +2,8 @@
 
 use jiff::{SignedDuration, Timestamp};
 use veritar_core::code::{self, Severity};
-use veritar_core::{Container, PrintedCommand, counted_as, escaped_short};
-use veritar_history::document::{ChainPosition, Policy, Receipt, RunFinding};
+use veritar_core::{Container, PrintedCommand, counted_as};
+use veritar_history::document::{ChainPosition, LevelBasis, Policy, Receipt, RunFinding};
 use veritar_history::{ArchivedFiles, ChainLink, Level, MemberHashes};
 use veritar_verify::Verification;
 
@@ -11,7 +11,7 @@ use super::BackupOptions;
 use super::snapshot::SnapshotFile;
 use crate::level::{EarlierBackups, IncrementalMode, LevelEvidence, SourceTree, may_be_incremental, record_level};
 use crate::product::Inspection;
-use crate::publish::{Expired, PublishError, Retention, TargetDirectory};
+use crate::publish::{Expired, KeepReason, PublishError, Retention, TargetDirectory};
 use crate::series::JoinedSeries;
 
 /// A chain that is older than this has missed even a monthly full backup.
@@ -24,12 +24,17 @@ const START_CHAIN: &str = "delete tar's snapshot file, or run the backup once wi
 const STATE_LEVEL: &str =
     "use two calls with one --name, first one with `--level full` and then one with `--level incremental`";
 
+/// The advice for a job whose level is unknown.
+pub(super) const STATE_UNKNOWN_LEVEL: &str =
+    "add `--level full` if the command always writes all data, and `--level incremental` to the runs that do not";
+
 /// The state of an incremental job before its command runs.
 pub(super) struct ChainWatch {
     mode: Option<IncrementalMode>,
     snapshot: Option<SnapshotFile>,
     /// The time of the file that `tar --newer` is given.
     newer_than: Option<Timestamp>,
+    may_select_changes: bool,
     always_uses_newer: bool,
     stated: Option<Level>,
     has_retention: bool,
@@ -71,6 +76,7 @@ impl ChainWatch {
             snapshot,
             newer_than,
             always_uses_newer: inspection.newer_than.is_some(),
+            may_select_changes: inspection.may_select_changes,
             stated: options.level,
             has_retention: options.retention != Retention::default(),
             source: inspection.source.clone(),
@@ -101,11 +107,13 @@ impl ChainWatch {
     ) -> CensusUse {
         // The other products have their own formats, and no increments.
         if receipt.scope.is_none() {
+            receipt.level = Some(LevelBasis::Proved);
             return CensusUse::Compare;
         }
         let snapshot = self.snapshot.as_ref().and_then(SnapshotFile::after_run);
         let evidence = LevelEvidence {
             stated: self.stated,
+            may_select_changes: self.may_select_changes,
             files: written_files(verified, is_packed),
             mode: self.mode.as_ref(),
             snapshot: snapshot.as_ref(),
@@ -131,18 +139,7 @@ impl ChainWatch {
             receipt.add_warning(RunFinding::retention(subject, format!("{gap}; make a full backup: {START_CHAIN}")));
         }
         let confirmation = confirmation(receipt, directory);
-        if let Some(doubted) = receipt.doubted_archive()
-            && (self.has_retention || receipt.looks_incremental())
-        {
-            let doubted = escaped_short(doubted.as_bytes());
-            let message = format!(
-                "nothing is deleted, because {doubted} lacks old files of the last full backup; check that the source \
-                 is mounted; if the job makes increments, {STATE_LEVEL}; {confirmation}"
-            );
-            // The disk is filling up, so each run warns anew.
-            let subject = if self.has_retention { receipt.archive.clone() } else { doubted };
-            receipt.add_warning(RunFinding::retention(subject, message));
-        } else if level.is_unproved {
+        if level.is_unproved {
             let message = format!(
                 "this archive counts as an increment, because the command has --newer, and the files of its chain \
                  could not be compared with the source; to state the level, {STATE_LEVEL}, and give --newer only to \
@@ -198,7 +195,7 @@ pub(super) fn report_waiting_archives(
     series: &JoinedSeries,
     directory: &TargetDirectory,
 ) {
-    let waiting = expired.kept_for_increments();
+    let waiting = expired.kept_for(KeepReason::NeededByIncremental);
     if waiting == 0 {
         return;
     }
@@ -222,6 +219,16 @@ pub(super) fn report_waiting_archives(
             ),
         ));
     }
+}
+
+/// Returns the advice for a job whose expired archives are kept only because the level of `receipt` is not stated.
+pub(super) fn advice_on_level(receipt: &Receipt, expired: &Expired) -> Option<String> {
+    let waiting = expired.kept_for(KeepReason::LevelUnknown);
+    let needs_statement = receipt.level != Some(LevelBasis::Stated) && !receipt.is_incremental();
+    (waiting > 0 && needs_statement).then(|| {
+        let archives = counted_as(waiting, "expired archive was", "expired archives were");
+        format!("{archives} not deleted, because nothing shows that this backup is full; {STATE_UNKNOWN_LEVEL}")
+    })
 }
 
 /// Says how the user can state that the archive of `receipt` is a full backup.

@@ -6,14 +6,15 @@
 use std::path::PathBuf;
 use std::sync::Arc;
 use veritar_history::Level;
-use veritar_history::document::{ChainPosition, Receipt};
+use veritar_history::document::{ChainPosition, LevelBasis, Receipt, RunFinding};
 
-use super::succession::{assume_passed, choices_for, identify_secrets, join_series};
+use super::chain::STATE_UNKNOWN_LEVEL;
+use super::succession::{assume_passed, choices_for, identify_secrets, join_series, latest_good};
 use super::{BackupOptions, OnFailure, inspect, new_receipt};
 use crate::context::{BackupContext, CommandRecord};
 use crate::error::BackupError;
 use crate::product::{Inspection, PlannedStep, Product};
-use crate::publish::{Expired, Pruner, expired_failed};
+use crate::publish::{Expired, Pruner, Retention, expired_failed};
 use crate::receipt::{RecordRun as _, encoding_info};
 use crate::series::JoinedSeries;
 
@@ -59,6 +60,15 @@ pub fn preview(
     let mut pruner = Pruner::dry_run(&options.target, options.retention, Arc::clone(&context.stop))?;
     let series = join_series(&mut receipt, &inspection, &pruner, options, context)?;
     identify_secrets(&mut receipt, &inspection, &series, &mut pruner, options, Vec::new())?;
+    receipt.level = Some(expected_level(&inspection, &receipt, &series, options));
+    if receipt.level == Some(LevelBasis::Unknown) && options.retention != Retention::default() {
+        let message = format!(
+            "unless the command writes one dump or database, nothing shows that its backups are full, and none is \
+             deleted; {STATE_UNKNOWN_LEVEL}"
+        );
+        receipt.add_warning(RunFinding::retention("level", message));
+    }
+
     let mut assumed = assume_passed(&receipt, &series);
     if let Some(baseline) = &mut assumed.baseline {
         baseline.hide_losses(&choices_for(&receipt, options).accepted);
@@ -93,6 +103,23 @@ pub fn preview(
         expired_failed,
         inspection,
     })
+}
+
+/// Returns the evidence that the backup will have for its level. Its content is assumed to prove what the last one did.
+fn expected_level(
+    inspection: &Inspection,
+    next: &Receipt,
+    series: &JoinedSeries,
+    options: &BackupOptions,
+) -> LevelBasis {
+    let was_proved = latest_good(series, next).is_some_and(|latest| latest.level == Some(LevelBasis::Proved));
+    match options.level {
+        Some(_) => LevelBasis::Stated,
+        None if !inspection.may_select_changes || inspection.incremental_mode.is_some() || was_proved => {
+            LevelBasis::Proved
+        }
+        None => LevelBasis::Unknown,
+    }
 }
 
 /// Gives `assumed` the size and the report of the largest earlier backup, so that no deletion is left out.

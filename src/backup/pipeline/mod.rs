@@ -16,18 +16,21 @@
 //! numbers.
 
 mod chain;
+mod comparison;
 mod dry_run;
 mod options;
 mod own_rules;
 mod prepare;
+mod readiness;
+mod result;
 mod snapshot;
 mod stream;
 mod succession;
 
 pub use dry_run::{Preview, preview};
 pub use options::{BackupOptions, OnFailure};
+pub use result::BackupResult;
 
-use std::path::PathBuf;
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
@@ -39,15 +42,14 @@ use veritar_verify::{ParityLayout, Verdict, Verification};
 
 use crate::context::BackupContext;
 use crate::error::BackupError;
-use crate::product::{Inspection, Product, ProductFormat};
+use crate::product::{Inspection, Product, ProductFormat, ProductReport};
 use crate::publish::{
-    Expired, PendingArchive, Pruner, PublishError, PublishedArchive, ReadBack, TargetDirectory, WrittenArchive,
+    PendingArchive, Pruner, PublishError, PublishedArchive, ReadBack, TargetDirectory, WrittenArchive,
     write_refusal_report,
 };
-use crate::receipt::{EarlierWarnings, RecordRun as _};
+use crate::receipt::RecordRun as _;
 use crate::secret_change::WatchedSecrets;
 use crate::series::JoinedSeries;
-use chain::{CensusUse, report_waiting_archives};
 use prepare::{PreparedBackup, change_suffix, prepare};
 use stream::{StreamOptions, StreamResult, stream};
 use succession::{assume_passed, choices_for, join_series};
@@ -63,62 +65,6 @@ const UNKNOWN_FORMAT_FIX: &str = "Check that this is the data that you meant to 
 /// The advice for `veritar backup command` if the data looks like a message.
 const MESSAGE_FIX: &str = "Check that the program writes the backup to its standard output, or name its output file \
                            with `--path`. If the program writes CSV, add `--suffix csv`.";
-
-/// The result of a backup.
-#[derive(Debug)]
-pub struct BackupResult {
-    /// The receipt, which describes the run whether it succeeded or not.
-    pub receipt: Receipt,
-    /// The result of the verifier, or `None` if the run ended before there was one.
-    pub outcome: Option<Verification>,
-    /// The archive, if it was published.
-    pub published: Option<PublishedArchive>,
-    /// The failed archive, or its report if there is no archive.
-    pub failed_file: Option<PathBuf>,
-    /// The archives that the [retention policy](BackupOptions::retention) deleted.
-    pub expired: Expired,
-    /// The older failed archives and reports that [`OnFailure::KeepNewest`] deleted.
-    pub expired_failed: Expired,
-    /// All errors in order. If an archive was published, it is good despite these errors.
-    pub errors: Vec<BackupError>,
-    /// Whether the archive file is complete.
-    is_complete: bool,
-    earlier_warnings: EarlierWarnings,
-}
-
-impl BackupResult {
-    /// Returns whether the archive was published and nothing else failed.
-    pub fn is_success(&self) -> bool {
-        self.published.is_some() && self.errors.is_empty()
-    }
-
-    /// Returns whether any error says that the disk is full or the quota is exceeded. That error need not be the first,
-    /// because the product's own errors, such as a failed cleanup, are listed before it.
-    fn is_out_of_space(&self) -> bool {
-        self.errors.iter().any(BackupError::is_target_full)
-    }
-
-    /// Records a round of deletions. A run can have two: one to make room, and one after the backup. The deleted
-    /// archives of both rounds are listed. Everything else, such as the kept archives, comes from the later round.
-    fn add_expired(&mut self, mut later: Expired) {
-        let mut deleted = std::mem::take(&mut self.expired.archives);
-        deleted.append(&mut later.archives);
-        later.archives = deleted;
-        self.expired = later;
-    }
-
-    fn set_written(&mut self, written: &WrittenArchive) {
-        self.is_complete = true;
-        self.receipt.set_written(written);
-    }
-
-    /// Writes the result so far into the receipt. An incomplete archive gets no verdict, because it can look valid.
-    fn finish_receipt(&mut self, context: &BackupContext) {
-        let outcome = self.outcome.as_ref();
-        let verdict = if self.is_complete { outcome.map(|outcome| outcome.verdict) } else { None };
-        self.receipt.finish(&context.commands(), &self.errors, verdict, outcome, &self.earlier_warnings);
-    }
-}
 
 /// Creates the receipt of a run that has not looked at the product or the target yet.
 fn new_receipt(product: &dyn Product, options: &BackupOptions, context: &BackupContext) -> Receipt {
@@ -139,17 +85,7 @@ pub fn back_up(
     context: &BackupContext,
     secrets: &mut dyn SecretProvider,
 ) -> BackupResult {
-    let mut result = BackupResult {
-        receipt: new_receipt(product, options, context),
-        outcome: None,
-        published: None,
-        failed_file: None,
-        expired: Expired::default(),
-        expired_failed: Expired::default(),
-        errors: Vec::new(),
-        is_complete: false,
-        earlier_warnings: EarlierWarnings::default(),
-    };
+    let mut result = BackupResult::new(new_receipt(product, options, context));
 
     match lock_and_inspect(product, options, context, &mut result.receipt) {
         Ok(mut inspected) => {
@@ -276,8 +212,9 @@ fn run(
     prepared: PreparedBackup,
     result: &mut BackupResult,
 ) {
-    let InspectedBackup { directory, series, pruner, inspection } = inspected;
+    let InspectedBackup { series, pruner, inspection, .. } = inspected;
     let Inspection { format, named_paths, .. } = &*inspection;
+    let format = *format;
     let PreparedBackup { mut archive, writer, encoding, verified, verify, survey, chain, .. } = prepared;
     let name = result.receipt.archive.clone();
     let created = result.receipt.created;
@@ -302,6 +239,13 @@ fn run(
     }
     let product_bytes = streamed.product_bytes;
     let is_packed = streamed.archive.as_ref().is_ok_and(|(report, _)| report.is_packed);
+    let is_copy_complete = streamed.archive.is_ok();
+    if let Ok((report, _)) = &mut streamed.archive {
+        let choices = choices_for(&result.receipt, options);
+        for torn in report.warnings.iter_mut().filter(|finding| finding.is_torn) {
+            torn.is_note = !torn.is_unaccepted_tear(&choices);
+        }
+    }
 
     // The product's own errors come first, because an engine that is down is more urgent than a missing archive.
     result.errors.extend(context.take_errors());
@@ -319,51 +263,11 @@ fn run(
         result.errors.extend(identified.err());
     }
 
-    let has_passed = check_verdict_and_encryption(*format, result);
+    let has_passed = check_verdict_and_encryption(format, result);
     if has_passed {
         // The warnings about the size and the deletions depend on the report, so it is added now.
         result.finish_receipt(context);
-        if let Some(outcome) = &result.outcome {
-            let receipt = &mut result.receipt;
-            succession::join_job_of_dump(receipt, outcome, series, options);
-            let read_again = &|earlier: &Receipt| succession::read_again(earlier, &[], None, options, context);
-            let census_use = chain.record_level(receipt, outcome, is_packed, series, directory, read_again);
-            if let Some(totals) = outcome.totals {
-                receipt.set_content_bytes(totals.payload_bytes);
-            }
-            let is_secret = outcome.packaging().is_encrypted() || !receipt.is_unencrypted();
-            let mut baseline = succession::baseline(receipt, series, directory, options, context);
-            let census = if census_use == CensusUse::Compare { outcome.facts.census.as_deref() } else { None };
-            if let Some(census) = census {
-                succession::add_missing_items(
-                    &mut baseline,
-                    &series.peers(receipt),
-                    census,
-                    named_paths,
-                    inspection.unlock_key.as_ref(),
-                    options,
-                    context,
-                );
-            }
-            // An incomplete baseline would end the protection of last copies. Without one, the next run continues from
-            // the earlier receipts, and reads this archive.
-            match directory.read_error() {
-                Some(error) => {
-                    receipt.check_size(&choices_for(receipt, options), 0);
-                    receipt.add_fact(Receipt::NOT_COMPARED_FACT, error);
-                }
-                None => receipt.compare(baseline, census, is_secret, &choices_for(receipt, options)),
-            }
-        }
-        // The receipt is written before anything is deleted, so the warnings about the deletions must be predicted.
-        let predicted = pruner.predict_after(&assume_passed(&result.receipt, series));
-        report_waiting_archives(&mut result.receipt, &predicted, series, directory);
-        for warning in predicted.all_warnings() {
-            result.receipt.add_warning(warning);
-        }
-        // The links of a chain are only counted, because each receipt would otherwise repeat all of them.
-        result.receipt.kept_beyond_policy = predicted.beyond_policy;
-        result.receipt.kept_beyond_policy.retain(|kept| kept.option.is_some());
+        comparison::compare_with_earlier(inspected, &chain, is_packed, options, context, result);
     }
 
     if let Err(stopped) = context.check_stop() {
@@ -374,20 +278,30 @@ fn run(
         publish(&mut archive, written, options, context, result);
     }
 
+    if result.published.is_none() && is_copy_complete && product.waits_for_failed_archive() {
+        let report = match keep_or_discard_failed(archive, format, product_bytes, options, context, result) {
+            true => product.clean_up_after_keeping(context),
+            false => product.clean_up(context, false),
+        };
+        result.receipt.add_report(&report);
+        return result.errors.extend(context.take_errors());
+    }
+
     result.receipt.add_report(&product.clean_up(context, result.published.is_some()));
     result.errors.extend(context.take_errors());
-
-    if let Some(published) = &result.published {
-        chain.finish(directory);
-        if let Err(error) = write_parity(directory, &name, published, options, context) {
-            result.errors.push(error);
-        }
-    } else {
-        keep_or_discard_failed(archive, *format, product_bytes, options, context, result);
+    if result.published.is_none() {
+        keep_or_discard_failed(archive, format, product_bytes, options, context, result);
+        return;
+    }
+    chain.finish(&inspected.directory);
+    if let Some(published) = &result.published
+        && let Err(error) = write_parity(&inspected.directory, &name, published, options, context)
+    {
+        result.errors.push(error);
     }
 }
 
-/// Applies [`BackupOptions::on_failure`] to an archive that was not published.
+/// Applies [`BackupOptions::on_failure`] to an archive that was not published. Returns whether its content is kept.
 fn keep_or_discard_failed(
     archive: PendingArchive,
     format: ProductFormat,
@@ -395,7 +309,8 @@ fn keep_or_discard_failed(
     options: &BackupOptions,
     context: &BackupContext,
     result: &mut BackupResult,
-) {
+) -> bool {
+    result.receipt.readiness = None;
     result.receipt.redundancy = None;
     result.finish_receipt(context);
     let report = result.receipt.to_json();
@@ -419,6 +334,7 @@ fn keep_or_discard_failed(
         Ok(file) => result.failed_file = file,
         Err(error) => result.errors.push(error.into()),
     }
+    result.failed_file.is_some() && !keeps_only_report
 }
 
 /// Writes the PAR2 files, if the user asked for them. They hold recovery data that can repair a damaged archive.
@@ -470,6 +386,10 @@ fn delete_expired(inspected: &mut InspectedBackup, options: &BackupOptions, resu
 fn record_stream(streamed: StreamResult, verified: VerifiedBytes, result: &mut BackupResult) -> Option<WrittenArchive> {
     let StreamResult { archive, product_bytes, outcome } = streamed;
     let mut written = match archive {
+        Ok((ProductReport { failure: Some(error), .. }, _)) => {
+            result.errors.push(error);
+            return None;
+        }
         Ok((report, written)) => {
             result.receipt.add_report(&report);
             written
@@ -569,29 +489,5 @@ fn publish(
             result.published = Some(published);
         }
         Err(error) => result.errors.push(error.into()),
-    }
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn a_full_disk_is_noticed_after_a_failed_cleanup() {
-        let mut result = BackupResult {
-            receipt: Receipt::new("command", jiff::Timestamp::UNIX_EPOCH),
-            outcome: None,
-            published: None,
-            failed_file: None,
-            expired: Expired::default(),
-            expired_failed: Expired::default(),
-            errors: vec![BackupError::Refused("the cleanup failed".to_owned())],
-            is_complete: false,
-            earlier_warnings: EarlierWarnings::default(),
-        };
-        assert!(!result.is_out_of_space());
-
-        result.errors.push(PublishError::NoSpace { folder: "backups".into(), free: 0, required: 1 }.into());
-        assert!(result.is_out_of_space());
     }
 }

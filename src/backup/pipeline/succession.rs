@@ -256,10 +256,7 @@ impl EarlierArchives for StoredArchives<'_> {
 
 /// Returns the user's decisions about the items in the series of `receipt`.
 pub(super) fn choices_for(receipt: &Receipt, options: &BackupOptions) -> ItemChoices {
-    // An audit adds details to the name in parentheses, such as the host.
-    let is_its_name =
-        |name: &str| name.strip_prefix(&receipt.family).is_some_and(|rest| rest.is_empty() || rest.starts_with(" ("));
-    options.items.for_series(is_its_name)
+    options.items.for_receipts_of(&receipt.family)
 }
 
 /// Returns the receipt of the last good backup that `next` is compared with.
@@ -275,8 +272,7 @@ pub(super) fn assume_passed(receipt: &Receipt, series: &JoinedSeries) -> Receipt
     let Some(latest) = latest_good(series, receipt) else { return assumed };
     if !receipt.has_passed() {
         assumed.report.clone_from(&latest.report);
-        assumed.possible_chain.clone_from(&latest.possible_chain);
-        assumed.chain = latest.may_be_incremental().then(|| ChainPosition {
+        assumed.chain = latest.is_incremental().then(|| ChainPosition {
             is_incremental: true,
             builds_on: vec![latest.archive.clone()],
             ..ChainPosition::default()

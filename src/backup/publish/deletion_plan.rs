@@ -15,6 +15,7 @@ use veritar_history::document::{Receipt, SeriesDecisions, SeriesId};
 use super::chains::{Chain, chains, needed_by};
 use super::job_policy::{JobSelection, keep_by_job};
 use super::keep::{KeepReason, Retention};
+use super::readiness::{partners, ready_backups};
 use super::witness::{Witness, WitnessConditions, WitnessSearch};
 
 /// The state of an archive file, as far as this run has checked it.
@@ -140,16 +141,12 @@ pub(super) fn plan_at<'i>(
     }
 
     let archives: Vec<_> = positions.iter().filter_map(|position| inventory.archives.get(*position)).collect();
-    let conditions = WitnessConditions::new(&archives, &inventory.decisions, series);
+    let ready = ready_backups(&archives);
+    let partners = partners(&ready, inventory);
+    let conditions = WitnessConditions::new(&archives, &ready, &inventory.decisions, series);
     let counted: Vec<&StoredArchive> = archives.iter().copied().filter(|archive| archive.is_counted()).collect();
     let receipts: Vec<&Receipt> = counted.iter().map(|archive| &archive.receipt).collect();
     let by_policy = keep_by_job(&receipts, &conditions.jobs, &inventory.decisions, policy, selection);
-
-    let last_compared =
-        archives.iter().map(|archive| &archive.receipt).filter(|last| last.has_passed() && last.was_compared());
-    let last_by_job: BTreeMap<_, _> = last_compared.map(|last| (last.job.as_ref().map(|job| &job.id), last)).collect();
-    let doubted_jobs: Vec<&Receipt> =
-        last_by_job.into_values().filter(|last| last.doubted_archive().is_some()).collect();
 
     // The loop runs from the newest archive to the oldest, so that it already knows which newer archives are kept.
     let mut survivors: Vec<&StoredArchive> = Vec::new();
@@ -162,11 +159,10 @@ pub(super) fn plan_at<'i>(
         if archive.is_held {
             reasons.push(KeepReason::Held);
         }
-        let is_in_doubt =
-            doubted_jobs.iter().any(|last| last.is_of_job(&archive.receipt) || last.follows(&archive.receipt));
+
         let is_given_up = inventory.decisions.archives.is_expired(&archive.receipt.archive, archive.receipt.created);
-        if reasons.is_empty() && is_in_doubt && !is_given_up {
-            reasons.push(KeepReason::LevelInDoubt);
+        if reasons.is_empty() && partners.contains(archive.receipt.archive.as_str()) && !is_given_up {
+            reasons.push(KeepReason::Partner);
         }
         // An incremental archive needs its predecessor, which in turn needs its own unless it is a full backup.
         if reasons.is_empty() && survivors.last().is_some_and(|next| next.receipt.may_need_predecessor()) {
@@ -270,13 +266,14 @@ fn add_suspect_and_obsolete<'i>(
 mod tests {
     use super::*;
 
-    use veritar_history::document::{ChainPosition, Overall};
+    use veritar_history::document::{ChainPosition, LevelBasis, Overall};
 
     fn stored(sequence: u64, chain: Option<ChainPosition>) -> StoredArchive {
         let mut receipt = Receipt::new("command", jiff::Timestamp::from_second(sequence.cast_signed()).unwrap());
         receipt.archive = sequence.to_string();
         receipt.sequence = sequence;
         receipt.verdict = Overall::Pass;
+        receipt.level = Some(LevelBasis::Proved);
         receipt.chain = chain;
         StoredArchive { is_held: receipt.chain.is_some(), receipt, condition: StoredFileState::Unchecked }
     }

@@ -34,7 +34,7 @@ impl DeletionPlan<'_> {
         let explain = |(receipt, reasons): &(&Receipt, Vec<KeepReason>)| {
             let kind = *reasons.first()?;
             let option = match kind {
-                KeepReason::NeededByIncremental | KeepReason::NoIntactSuccessor | KeepReason::LevelInDoubt => None,
+                KeepReason::NeededByIncremental | KeepReason::NoIntactSuccessor | KeepReason::LevelUnknown => None,
                 KeepReason::Held => Some("--release".to_owned()),
                 _ => Some("--expire".to_owned()),
             };
@@ -58,9 +58,11 @@ impl DeletionPlan<'_> {
         use KeepReason::{Daily, Last, Monthly, Newest, OtherJob, Weekly, Within, Yearly};
         let text = match reason {
             Newest | Last | Daily | Weekly | Monthly | Yearly | Within | OtherJob => return None,
-            KeepReason::LevelInDoubt => {
-                "its job may make increments; state that with --level, or give the newest archive to `veritar series` with --full"
+            KeepReason::LevelUnknown => {
+                "the newer archives may be increments; give their job --level, or give one to `veritar series` with --full"
             }
+            KeepReason::LastReady => "it is the last backup that is ready to restore from",
+            KeepReason::Partner => "it belongs with the newest ready backup of another part of its cluster",
             KeepReason::Held => "it is on hold",
             KeepReason::NeededByIncremental => "a kept archive may build on it, and it goes with that one",
             KeepReason::NoIntactSuccessor => "no newer full backup is known to be intact",

@@ -74,8 +74,12 @@ pub enum KeepReason {
     Within,
     /// The archive has expired, but an incremental archive that is kept cannot be restored without it.
     NeededByIncremental,
-    /// The archive has expired, but its job may make increments, and the user has not said whether it does.
-    LevelInDoubt,
+    /// The archive has expired, but the newer ones may be increments, and the user has not said whether they are.
+    LevelUnknown,
+    /// The archive is ready to restore from, and no newer one is.
+    LastReady,
+    /// The archive belongs with the newest ready backup of another part of its cluster.
+    Partner,
     /// The archive belongs to another job of the series, whose own options decide about it.
     OtherJob,
     /// The archive has expired, but all newer ones are dumps of another database.
@@ -116,7 +120,9 @@ impl KeepReason {
             Self::Yearly => "--keep-yearly",
             Self::Within => "--keep-within",
             Self::NeededByIncremental => "needed by an incremental backup",
-            Self::LevelInDoubt => "its job may make increments",
+            Self::LevelUnknown => "no newer archive is known to be full",
+            Self::LastReady => "last ready backup",
+            Self::Partner => "completes the last set of its cluster",
             Self::OtherJob => "made by another job",
             Self::FullyChecked => "last archive that passed the full rules",
             Self::OtherDatabase => "last dump of its database",

@@ -27,6 +27,7 @@ mod mount;
 mod names;
 mod keep;
 mod chains;
+mod damage;
 mod deletion_plan;
 mod witness;
 mod explanation;
@@ -35,6 +36,7 @@ mod recheck;
 mod holds;
 mod failed;
 mod unmanaged;
+mod readiness;
 mod receipt_cache;
 mod receipts;
 mod parity;
@@ -52,7 +54,7 @@ pub use mount::check_mounted;
 pub(crate) use mount::decode_mount_path;
 pub(crate) use path_record::{PathRecord, RecordedPath};
 pub use receipts::StoredReceipts;
-pub(crate) use receipts::{ArchiveState, survey};
+pub(crate) use receipts::{ArchiveState, FoundReceipt, Survey, survey};
 pub use retention::{Expired, Pruner};
 pub(crate) use storage::archive_in;
 pub(crate) use veritar_io::store::Leftover;
@@ -168,8 +170,7 @@ impl TargetDirectory {
             self.files.write(SeriesDecisions::ACCEPTANCES_FILE, &json)?;
         }
         if decisions.archives != ArchiveDecisions::default() {
-            let json = serde_json::to_vec_pretty(&decisions.archives).unwrap_or_default();
-            self.files.write(ArchiveDecisions::FILE, &json)?;
+            damage::write(&self.files, &decisions.archives)?;
         }
         let json = serde_json::to_vec_pretty(decisions).unwrap_or_default();
         self.files.write(SeriesDecisions::FILE, &json)

@@ -6,7 +6,7 @@
 
 use sha2::{Digest as _, Sha256};
 use veritar_core::base_name_str;
-use veritar_history::document::{RECEIPT_SUFFIX, Receipt};
+use veritar_history::document::{RECEIPT_SUFFIX, REFUSED_PREFIX, Receipt};
 use veritar_verify::{HOLD_SUFFIX, par2_base};
 
 use super::PublishError;
@@ -14,7 +14,7 @@ use crate::naming::command_series;
 use crate::naming::{hostname, readable, sanitize};
 
 const FAILED_SUFFIX: &str = ".failed";
-const REFUSED_PREFIX: &str = ".veritar-refused-";
+
 const RESERVATION_SUFFIX: &str = ".upload";
 
 /// The maximum length of an archive name. It leaves room for the suffixes within the 255 bytes that most file systems

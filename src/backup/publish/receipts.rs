@@ -7,19 +7,19 @@ use std::collections::BTreeSet;
 use std::io;
 
 use jiff::Timestamp;
-use serde::de::DeserializeOwned;
-use veritar_history::document::{ArchiveDecisions, MAX_RECEIPT_BYTES, Receipt, SeriesDecisions, SeriesId, parse_json};
+use veritar_history::document::{MAX_RECEIPT_BYTES, Receipt, SeriesDecisions, SeriesId};
 use veritar_io::store::FileState;
 
 use super::storage::Storage;
-use super::{PublishError, Target, names};
+use super::{PublishError, Target, damage, names};
+use crate::level::basis_of_old_receipt;
 
 /// Parses the receipt of `archive`. The error is the reason for [`PublishError::Rejected`].
 pub(super) fn parse(archive: &str, json: &[u8]) -> Result<Receipt, String> {
     if json.len() as u64 > MAX_RECEIPT_BYTES {
         return Err(format!("its receipt has {} bytes, but the limit is {MAX_RECEIPT_BYTES}", json.len()));
     }
-    let receipt = Receipt::parse(json).map_err(|error| format!("its receipt is invalid: {error}"))?;
+    let mut receipt = Receipt::parse(json).map_err(|error| format!("its receipt is invalid: {error}"))?;
     if receipt.archive != archive {
         return Err("its receipt is for another archive".to_owned());
     }
@@ -27,25 +27,19 @@ pub(super) fn parse(archive: &str, json: &[u8]) -> Result<Receipt, String> {
     if receipt.created == Timestamp::default() {
         return Err("its receipt is invalid: it does not say when the backup was taken".to_owned());
     }
+    if receipt.level.is_none() {
+        receipt.level = Some(basis_of_old_receipt(&receipt));
+    }
     Ok(receipt)
 }
 
 /// Reads the decisions that the user has made with `veritar series`.
 pub(super) fn decisions(files: &Storage) -> Result<SeriesDecisions, PublishError> {
-    let mut decisions: SeriesDecisions = read_decisions(files, SeriesDecisions::FILE)?;
-    decisions.add_acceptances(read_decisions(files, SeriesDecisions::ACCEPTANCES_FILE)?);
-    decisions.archives = read_decisions(files, ArchiveDecisions::FILE)?;
-    Ok(decisions)
-}
-
-/// Parses one of the files with decisions. A missing file counts as empty.
-fn read_decisions<T: DeserializeOwned + Default>(files: &Storage, name: &str) -> Result<T, PublishError> {
-    let Some(json) = read_file(files, name)? else { return Ok(T::default()) };
-    parse_json(&json).map_err(|error| {
+    let invalid = |name: &str, error| {
         let reason = format!("{error}; correct the file, or delete it if its settings are no longer needed");
-        let error = io::Error::new(io::ErrorKind::InvalidData, reason);
-        PublishError::io("read", files.path_of(name))(error)
-    })
+        PublishError::io("read", files.path_of(name))(io::Error::new(io::ErrorKind::InvalidData, reason))
+    };
+    SeriesDecisions::load(|name| read_file(files, name), invalid)
 }
 
 /// The earlier backups in a directory, according to their receipts.
@@ -147,56 +141,78 @@ fn differ_only_in_time(one: &str, other: &str) -> bool {
     start(one).is_some() && start(one) == start(other)
 }
 
-/// A receipt, or the report on a failed archive.
+/// The files of the run that a receipt or a failure report describes.
 #[derive(Debug)]
 pub(crate) struct FoundReceipt {
-    /// The name of the file.
-    pub file: String,
-    /// Whether the file is the report on a failed run.
-    pub is_failure: bool,
-    /// Whether the file is an empty report. A failed run leaves an empty file if it cannot write the content.
-    pub is_empty_report: bool,
-    /// Whether the archive of a receipt exists, and has the size that the receipt gives.
-    pub archive: ArchiveState,
+    /// The state of the archive, or `None` if the run has failed.
+    pub archive: Option<ArchiveState>,
     /// The PAR2 files that the receipt lists but that do not exist.
     pub missing_parity: Vec<String>,
-    /// The parsed content, or the reason why it cannot be used.
-    pub receipt: Result<Receipt, String>,
+    /// The first error of the run.
+    pub error: Option<String>,
 }
 
-/// Reads every receipt and failure report in `target`, in no particular order. It also returns the user's decisions
-/// about the series, or the error from reading them.
+/// All runs that have left a file in a target.
+#[derive(Debug, Default)]
+pub(crate) struct Survey {
+    /// The receipts and the failure reports, without their details.
+    pub runs: Vec<(Receipt, FoundReceipt)>,
+    /// The name of each such file that cannot be used, with the reason.
+    pub invalid: Vec<(String, String)>,
+    /// The names of the reports that a failed run could not fill.
+    pub empty_reports: Vec<String>,
+    pub decisions: SeriesDecisions,
+    pub invalid_decisions: Option<PublishError>,
+}
+
+/// Adds the failure reports and the state of each archive to the [`StoredReceipts`] of `target`.
 ///
 /// # Errors
 /// Fails if the directory cannot be read.
-pub(crate) fn survey(
-    target: &Target,
-) -> Result<(Vec<FoundReceipt>, Result<SeriesDecisions, PublishError>), PublishError> {
+pub(crate) fn survey(target: &Target) -> Result<Survey, PublishError> {
     let files = Storage::open(target)?;
-    let mut found = Vec::new();
-    for file in files.names()? {
-        let (archive, is_failure) = if let Some((archive, _number)) = names::failed_of(&file) {
-            (archive, true)
-        } else if names::is_refused(&file) {
-            // A refused run has no archive.
-            ("", true)
-        } else if let Some(archive) = names::archive_of(&file) {
-            (archive, false)
-        } else {
-            continue;
-        };
+    let StoredReceipts { names, receipts, decisions, invalid_decisions, .. } = StoredReceipts::of(&files)?;
+    let mut survey = Survey { decisions, invalid_decisions, ..Survey::default() };
 
-        let receipt = read(&files, &file, archive);
-        let archive = match &receipt {
-            Ok(receipt) if !is_failure => archive_state(&files, archive, Some(receipt.bytes)),
-            _ => ArchiveState::Missing,
+    let valid: BTreeSet<&str> = receipts.iter().map(|receipt| receipt.archive.as_str()).collect();
+    for file in &names {
+        let archive = match (names::failed_of(file), names::archive_of(file)) {
+            (Some((archive, _number)), _) => archive,
+            // A refused run has no archive.
+            _ if names::is_refused(file) => "",
+            (None, Some(archive)) if !valid.contains(archive) => archive,
+            _ => continue,
         };
-        let parity = receipt.iter().flat_map(names::parity);
-        let missing_parity = parity.filter(|file| !is_file(&files, file)).cloned().collect();
-        let is_empty_report = names::is_refused(&file) && matches!(files.state(&file), Ok(FileState::File(0)));
-        found.push(FoundReceipt { file, is_failure, is_empty_report, archive, missing_parity, receipt });
+        match read(&files, file, archive) {
+            // A backup has published this receipt since the others were read.
+            Ok(_) if names::archive_of(file).is_some() && names::failed_of(file).is_none() && !archive.is_empty() => {}
+            Ok(report) => {
+                let error = report.first_error().map(str::to_owned);
+                let found = FoundReceipt { archive: None, missing_parity: Vec::new(), error };
+                survey.runs.push((report.without_details(), found));
+            }
+            Err(_) if names::is_refused(file) && matches!(files.state(file), Ok(FileState::File(0))) => {
+                survey.empty_reports.push(file.clone());
+            }
+            Err(reason) => survey.invalid.push((file.clone(), reason)),
+        }
     }
-    Ok((found, decisions(&files)))
+
+    for receipt in receipts {
+        let state = match archive_state(&files, &receipt.archive, Some(receipt.bytes)) {
+            ArchiveState::Present if damage::is_known_damaged(&files, &survey.decisions.archives, &receipt) => {
+                ArchiveState::Mismatched
+            }
+            state => state,
+        };
+        let found = FoundReceipt {
+            archive: receipt.has_passed().then_some(state),
+            missing_parity: names::parity(&receipt).filter(|file| !is_file(&files, file)).cloned().collect(),
+            error: receipt.troubles.first().cloned(),
+        };
+        survey.runs.push((receipt, found));
+    }
+    Ok(survey)
 }
 
 /// Reads the receipt or report `file`, which must describe `archive`. The error is the reason why it cannot be used.

@@ -13,15 +13,15 @@ use std::sync::atomic::AtomicBool;
 use std::time::Instant;
 
 use tracing::debug;
-use veritar_core::escaped_path;
-use veritar_history::document::{KeptArchive, Receipt, RunFinding, SeriesId};
+use veritar_core::{counted_as, escaped, escaped_path};
+use veritar_history::document::{ArchiveDecisions, KeptArchive, Receipt, RunFinding, SeriesId};
 
 use super::deletion_plan::{DeletionPlan, Inventory, StoredArchive, StoredFileState, plan_at};
 use super::job_policy::JobSelection;
 use super::keep::{KeepReason, Retention};
 use super::receipts::{ArchiveState, StoredReceipts, archive_state, is_file};
 use super::storage::Storage;
-use super::{PublishError, Target, TargetDirectory, holds, names, recheck};
+use super::{PublishError, Target, TargetDirectory, damage, holds, names, recheck};
 
 /// The placeholder name of an archive that is not published yet. The real name is not used, because an existing archive
 /// may have it. No archive can have the placeholder name, because it starts with a dot.
@@ -56,9 +56,21 @@ impl Expired {
         Self { warnings: vec![warning], ..Self::default() }
     }
 
-    /// Returns the number of archives that have expired, and are kept only for the sake of incremental backups.
-    pub(crate) fn kept_for_increments(&self) -> usize {
-        self.kept.iter().filter(|(_, reasons)| reasons[..] == [KeepReason::NeededByIncremental]).count()
+    /// Returns the number of archives that have expired, and are kept only for this `reason`.
+    pub(crate) fn kept_for(&self, reason: KeepReason) -> usize {
+        self.kept.iter().filter(|(_, reasons)| reasons[..] == [reason]).count()
+    }
+
+    /// Returns a warning if expired archives of `series` are kept only because the level of the newer ones is unknown.
+    pub fn level_warning(&self, series: &str) -> Option<RunFinding> {
+        let waiting = self.kept_for(KeepReason::LevelUnknown);
+        let message = format!(
+            "{} not deleted from {}, because nothing shows that the newer ones are full; give the backup job `--level \
+             full` if it always writes all data, and `--level incremental` for the runs that do not",
+            counted_as(waiting, "expired archive was", "expired archives were"),
+            escaped(series.as_bytes())
+        );
+        (waiting > 0).then(|| RunFinding::retention("level", message))
     }
 
     /// Returns [`Self::warnings`], plus a warning for each mismatched or damaged archive.
@@ -84,7 +96,8 @@ pub(super) fn deletion_warning(path: &Path, error: &PublishError) -> RunFinding 
 }
 
 fn damage_warning(path: &Path) -> RunFinding {
-    let state = "is damaged (its digest differs from its receipt), so it does not count as a backup; check the disk or the store";
+    let state = "is damaged (its digest differs from its receipt), so it does not count as a backup; check the disk or the store, \
+        and then repair or delete the file";
     file_warning("damaged", path, state)
 }
 
@@ -97,6 +110,8 @@ pub struct Pruner {
     mode: Mode,
     /// The condition of each archive that this run has read or written, by name.
     checked: BTreeMap<String, StoredFileState>,
+    /// Whether an archive was read since the damage was last recorded.
+    has_new_checks: bool,
     stop: Arc<AtomicBool>,
 }
 
@@ -110,7 +125,14 @@ impl Pruner {
     /// Creates a pruner for a directory that this run has opened for writing. Setting `stop` interrupts the reading of
     /// archives.
     pub fn new(directory: &TargetDirectory, policy: Retention, stop: Arc<AtomicBool>) -> Self {
-        Self { files: directory.files.clone(), policy, mode: Mode::Delete, checked: BTreeMap::new(), stop }
+        Self {
+            files: directory.files.clone(),
+            policy,
+            mode: Mode::Delete,
+            checked: BTreeMap::new(),
+            has_new_checks: false,
+            stop,
+        }
     }
 
     /// Creates a pruner that reports what it would delete, takes no lock and changes nothing.
@@ -118,7 +140,8 @@ impl Pruner {
     /// # Errors
     /// Fails if the directory cannot be opened.
     pub fn dry_run(target: &Target, policy: Retention, stop: Arc<AtomicBool>) -> Result<Self, PublishError> {
-        Ok(Self { files: Storage::open(target)?, policy, mode: Mode::DryRun, checked: BTreeMap::new(), stop })
+        let files = Storage::open(target)?;
+        Ok(Self { files, policy, mode: Mode::DryRun, checked: BTreeMap::new(), has_new_checks: false, stop })
     }
 
     /// Deletes the expired archives of `series`.
@@ -147,7 +170,10 @@ impl Pruner {
     /// Deletes the expired archives in the series of `published`, which this run has written and verified.
     pub(crate) fn prune_after(&mut self, published: &Receipt) -> Expired {
         self.checked.insert(published.archive.clone(), StoredFileState::Intact);
-        self.run(self.mode, None, JobSelection::Newest, |inventory| inventory.series_of(&published.archive))
+        let mut expired =
+            self.run(self.mode, None, JobSelection::Newest, |inventory| inventory.series_of(&published.archive));
+        expired.warnings.extend(self.record_damage());
+        expired
     }
 
     /// Reports what [`Self::prune_after`] will do once `next` is published.
@@ -166,6 +192,7 @@ impl Pruner {
 
     /// Reads an archive and compares it with its receipt, unless this run has done so already.
     pub(crate) fn check(&mut self, receipt: &Receipt) -> &StoredFileState {
+        self.has_new_checks |= !self.checked.contains_key(&receipt.archive);
         let checked = self.checked.entry(receipt.archive.clone());
         checked.or_insert_with(|| recheck::compare_with_receipt(&self.files, receipt, &self.stop))
     }
@@ -175,12 +202,33 @@ impl Pruner {
         archive_state(&self.files, &receipt.archive, Some(receipt.bytes)) == ArchiveState::Present
     }
 
+    /// Whether the archive of `receipt` has the wrong size, or this run or an earlier one has found it damaged.
+    pub(crate) fn knows_damage(&self, receipt: &Receipt, decisions: &ArchiveDecisions) -> bool {
+        match self.checked.get(&receipt.archive) {
+            Some(StoredFileState::Intact) => false,
+            Some(StoredFileState::Damaged) => true,
+            _ => {
+                archive_state(&self.files, &receipt.archive, Some(receipt.bytes)) == ArchiveState::Mismatched
+                    || damage::is_known_damaged(&self.files, decisions, receipt)
+            }
+        }
+    }
+
     /// Reads the receipts in the directory.
     ///
     /// # Errors
     /// Fails if the directory cannot be read.
     pub fn history(&self) -> Result<StoredReceipts, PublishError> {
         StoredReceipts::of(&self.files)
+    }
+
+    /// Stores which of the archives that this run has read are damaged. Returns a warning if that fails.
+    fn record_damage(&mut self) -> Option<RunFinding> {
+        if self.mode == Mode::DryRun || !std::mem::take(&mut self.has_new_checks) {
+            return None;
+        }
+        let error = damage::record(&self.files, &self.checked).err()?;
+        Some(RunFinding::retention("record of damage", format!("`veritar status` may not know of damage: {error}")))
     }
 
     /// Returns a warning for each archive that [`Self::check`] found damaged.
@@ -227,13 +275,27 @@ impl Pruner {
         jobs: JobSelection,
         mode: Mode,
     ) -> Expired {
+        // An archive that was damaged is read again, because the user may have replaced it with a good copy.
+        for position in positions {
+            if let Some(stored) = inventory.archives.get_mut(*position)
+                && stored.condition == StoredFileState::Unchecked
+                && inventory.decisions.archives.damaged.contains_key(&stored.receipt.archive)
+            {
+                stored.condition = self.check(&stored.receipt).clone();
+            }
+        }
+
         // Each round settles the condition of one archive, or finds its hold, so the loop ends.
         loop {
             let plan = plan_at(inventory, series, positions, &self.policy, jobs);
             let Some(receipt) = plan.to_check.first() else {
                 let held = match self.newly_held(&plan) {
                     Ok(Some(name)) => name,
-                    Ok(None) => return self.apply(&plan, mode),
+                    Ok(None) => {
+                        let mut expired = self.apply(&plan, mode);
+                        expired.warnings.extend(self.record_damage());
+                        return expired;
+                    }
                     Err(error) => return Expired::nothing(&error.to_string()),
                 };
                 for stored in inventory.archives.iter_mut().filter(|stored| stored.receipt.archive == held) {

@@ -1,13 +1,16 @@
-//! Looks for the *witness* of an expired archive: a newer archive that is kept, is intact now, backs up the same thing
-//! with no narrower scope, opens with the same secret, is not much smaller, and has no new sign of lost data. After
-//! `series --expire`, any newer and intact full backup will do.
+//! Looks for the *witness* of an expired archive: a newer archive that is kept, is intact now, is known to be full,
+//! backs up the same thing with no narrower scope, opens with the same secret, is not much smaller, and has no new sign
+//! of lost data. The witness of a ready backup must be ready too. After `series --expire`, any newer and intact archive
+//! will do that is no increment.
 //!
 //! The *secret* of an archive is the passphrase or key that decrypts it. The user's *decisions* are made with `veritar
 //! series`, for example to accept a new host name or a new secret.
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use veritar_history::document::{Jobs, Receipt, SeriesDecisions, SeriesId, is_generic_rule_set, last_without_baseline};
+use veritar_history::document::{
+    Jobs, LevelBasis, Receipt, SeriesDecisions, SeriesId, is_generic_rule_set, last_without_baseline,
+};
 use veritar_history::{Baseline, Loss, SizeChange};
 use veritar_verify::is_built_in_product;
 
@@ -48,10 +51,19 @@ pub(super) struct WitnessConditions<'a> {
     compared: Vec<&'a Receipt>,
     last_without_baseline: Vec<&'a Receipt>,
     has_intact_archive: bool,
+    /// The names of the backups that are ready to restore from.
+    ready: BTreeSet<&'a str>,
+    /// The last backup of each job whose level a version before 0.2.0 has doubted, unless a stated level has followed.
+    doubted: Vec<&'a Receipt>,
 }
 
 impl<'a> WitnessConditions<'a> {
-    pub(super) fn new(archives: &[&'a StoredArchive], decisions: &'a SeriesDecisions, series: &SeriesId) -> Self {
+    pub(super) fn new(
+        archives: &[&'a StoredArchive],
+        ready: &[&'a Receipt],
+        decisions: &'a SeriesDecisions,
+        series: &SeriesId,
+    ) -> Self {
         // The archive that is about to be written is ignored, because its run may still fail.
         let published = archives.iter().filter(|archive| archive.condition != StoredFileState::NotWritten);
 
@@ -74,7 +86,19 @@ impl<'a> WitnessConditions<'a> {
         let jobs = Jobs::of(archives.iter().map(|archive| &archive.receipt));
         let has_intact_archive = archives.iter().any(|archive| archive.condition == StoredFileState::Intact);
         let compared = compared.collect();
-        Self { decisions, jobs, previous_hosts, released, compared, last_without_baseline, has_intact_archive }
+        let ready = ready.iter().map(|receipt| receipt.archive.as_str()).collect();
+        let doubted = last_doubted(archives);
+        Self {
+            decisions,
+            jobs,
+            previous_hosts,
+            released,
+            compared,
+            last_without_baseline,
+            has_intact_archive,
+            ready,
+            doubted,
+        }
     }
 
     /// Returns the receipt that lists what `backup` lacks. An earlier release lists nothing, so its backups are assumed
@@ -134,6 +158,7 @@ impl<'a> WitnessConditions<'a> {
         old: &Receipt,
         chain: &Chain<'_>,
     ) -> Result<(), KeepReason> {
+        require(candidates, KeepReason::LevelUnknown, |newer| self.is_known_full(newer, old) || repeats(newer, old))?;
         require(candidates, KeepReason::PreviousHost, |newer| self.backs_up_the_same(newer, old))?;
         require(candidates, KeepReason::OtherMachine, |newer| self.may_replace_machine(newer, old))?;
         require(candidates, KeepReason::Secret, |newer| self.has_the_same_secret(newer, old))?;
@@ -159,7 +184,22 @@ impl<'a> WitnessConditions<'a> {
             let forgets_losses =
                 old.protected_losses().next().is_some() && self.with_losses(newer).archive == old.archive;
             !forgets_losses && !self.lacks_item(newer, old, latest.map(|latest| &latest.receipt))
-        })
+        })?;
+
+        let is_ready = |receipt: &Receipt| self.ready.contains(receipt.archive.as_str());
+        require(candidates, KeepReason::LastReady, |newer| is_ready(newer) || !is_ready(old))
+    }
+
+    /// Whether the evidence that `newer` is a full backup suffices to delete `old`.
+    fn is_known_full(&self, newer: &Receipt, old: &Receipt) -> bool {
+        let is_in_doubt = |last: &&Receipt| {
+            (last.is_of_job(old) || last.follows(old)) && old.order_in_series() <= last.order_in_series()
+        };
+        match newer.level {
+            Some(LevelBasis::Stated) => true,
+            Some(LevelBasis::Proved) => !self.doubted.iter().any(is_in_doubt),
+            Some(LevelBasis::Unknown) | None => false,
+        }
     }
 
     /// Returns whether `newer` has a sign of lost data that the chain of `old` has not. A warning that both have does
@@ -326,6 +366,16 @@ impl<'a> ReleasedSecrets<'a> {
         let has_old_secret = existed_before && self.ids.contains(old.stored_secret_id());
         has_old_secret && newer.secret_opens(self.successor)
     }
+}
+
+fn last_doubted<'a>(archives: &[&'a StoredArchive]) -> Vec<&'a Receipt> {
+    let mut last_by_job = BTreeMap::new();
+    for receipt in archives.iter().map(|archive| &archive.receipt) {
+        if receipt.has_open_doubt() || receipt.level == Some(LevelBasis::Stated) {
+            last_by_job.insert(receipt.job.as_ref().map(|job| &job.id), receipt);
+        }
+    }
+    last_by_job.into_values().filter(|last| last.has_open_doubt()).collect()
 }
 
 /// Returns whether a backup was made after a lost item was last seen, and before it was missed.

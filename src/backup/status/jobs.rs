@@ -7,8 +7,8 @@ use std::collections::BTreeSet;
 use schemars::JsonSchema;
 use serde::Serialize;
 use veritar_core::{escaped_message, escaped_short};
-use veritar_history::Loss;
-use veritar_history::document::{ChainPosition, Jobs, KeptArchive, Receipt, RunCode, SeriesDecisions};
+use veritar_history::document::{Jobs, KeptArchive, Receipt, RunCode, SeriesDecisions};
+use veritar_history::{Baseline, ItemChoices, Loss};
 
 /// The state of the jobs of a series.
 #[derive(Debug, Clone, Default, Serialize, JsonSchema)]
@@ -38,9 +38,9 @@ pub(super) struct JobStatus {
     /// `retention` counts.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub(super) kept_beyond_policy: Vec<KeptArchive>,
-    /// The losses of the other jobs.
+    /// The losses of all jobs that the user has not accepted.
     #[serde(skip)]
-    pub(super) other_losses: Vec<Loss>,
+    pub(super) losses: Vec<Loss>,
 }
 
 /// The last archive with a wider scope.
@@ -53,10 +53,11 @@ pub(super) struct WiderArchive {
 
 impl JobStatus {
     /// Examines the receipts of the good backups of a series, oldest first.
-    pub(super) fn of(good: &[&Receipt], decisions: &SeriesDecisions) -> Self {
+    pub(super) fn of(good: &[&Receipt], decisions: &SeriesDecisions, choices: &ItemChoices) -> Self {
         let mut status = Self::default();
         let Some(newest) = good.last().copied() else { return status };
         status.add_last_backup(newest);
+        status.add_losses(good.iter().rev().find_map(|receipt| receipt.baseline.as_ref()), choices);
 
         let jobs = Jobs::of(good.iter().copied());
         for last in jobs.last_backups().iter().filter(|last| !last.is_of_job(newest) && newest.job.is_some()) {
@@ -65,7 +66,7 @@ impl JobStatus {
             if heir.is_of_job(last) {
                 status.other_jobs.push(archive);
                 status.add_last_backup(last);
-                status.other_losses.extend(last.baseline.iter().flat_map(|baseline| baseline.reported()).cloned());
+                status.add_losses(last.baseline.as_ref(), choices);
             } else if !heir.covers(last) && decisions.acceptance_of_scope(heir, last).is_none() {
                 let omissions = if heir.is_of_other_database(last) {
                     "its database".to_owned()
@@ -88,6 +89,14 @@ impl JobStatus {
         status
     }
 
+    fn add_losses(&mut self, baseline: Option<&Baseline>, choices: &ItemChoices) {
+        let Some(baseline) = baseline else { return };
+        let is_known = |loss: &Loss| self.losses.iter().any(|known| known.name == loss.name);
+        let open = baseline.reported().filter(|loss| !loss.is_accepted && !baseline.is_covered(loss, choices));
+        let further: Vec<Loss> = open.filter(|loss| !is_known(loss)).cloned().collect();
+        self.losses.extend(further);
+    }
+
     fn add_last_backup(&mut self, receipt: &Receipt) {
         let archive = escaped_short(receipt.archive.as_bytes());
         for finding in receipt.data_findings() {
@@ -103,7 +112,7 @@ impl JobStatus {
             self.may_be_incomplete.push(format!("{archive} may be incomplete, because {reason}"));
         }
         self.kept_beyond_policy.extend_from_slice(&receipt.kept_beyond_policy);
-        self.chain_gap = self.chain_gap.take().or(receipt.chain.as_ref().and_then(ChainPosition::describe_gap));
+
         let retention = receipt.facts.get(Receipt::RETENTION_FACT).map(|text| escaped_message(text));
         self.retention = self.retention.take().or(retention);
     }

@@ -14,8 +14,8 @@
 mod bases;
 mod jobs;
 mod prometheus;
+mod readiness;
 mod receipts;
-mod shrinkage;
 mod text;
 
 pub use prometheus::write_status_metrics;
@@ -25,22 +25,22 @@ use std::collections::BTreeSet;
 use std::time::Duration;
 
 use jiff::SignedDuration;
-use jiff::tz::TimeZone;
 use schemars::JsonSchema;
 use serde::Serialize;
 use veritar_core::{PrintedCommand, escaped_path};
-use veritar_history::document::{Jobs, Overall, Receipt, SeriesDecisions, SeriesId, Tool, is_origin};
-use veritar_history::{AgeLimit, Baseline, Grouping, Loss, SeriesPosition, SeriesTable, in_order, short_name};
+use veritar_history::document::{Jobs, Overall, Receipt, SeriesId, Tool, is_origin};
+use veritar_history::judgement::{Deadline, Objection};
+use veritar_history::{
+    AgeLimit, Grouping, ItemChoices, Loss, Readiness, Schedule, SeriesPosition, SeriesTable, in_order, short_name,
+};
 use veritar_report::schema_of;
+use veritar_verify::SeverityOverrides;
 
 use crate::publish::Target;
-use bases::{Bases, MissingBase};
+use bases::Bases;
 use jobs::JobStatus;
+use readiness::{SeriesContext, Shrinkage, check_jobs};
 use receipts::{FoundRun, RunKind, TargetRuns};
-use shrinkage::Shrinkage;
-
-/// The number of seconds by which the clocks of two machines may differ.
-const MAX_CLOCK_DIFFERENCE: i64 = 5 * 60;
 
 /// The message for a backup whose run was interrupted or refused before it applied the object lock.
 const NOT_LOCKED: &str = "the last good backup lacks the protection that --object-lock requested; run the backup again";
@@ -48,12 +48,10 @@ const NOT_LOCKED: &str = "the last good backup lacks the protection that --objec
 /// The message for a backup whose PAR2 files were never written, or were deleted.
 const NO_PARITY: &str = "the PAR2 files of the last good backup are missing; run the backup again";
 
-/// The message for an incremental backup whose chain lacks a run.
-const CHAIN_GAP: &str = "the chain of the last backup is incomplete; make a full backup";
-
 /// The message for a series whose last run published no archive.
 const LAST_RUN_FAILED: &str = "the last run failed";
-const NEWEST_MISMATCHED: &str = "the size of the newest archive differs from its receipt; run the backup again";
+/// For example, the engine may not have started again after the backup.
+const LATE_ERROR: &str = "the archive is good, but its run ended with an error";
 
 /// The conditions that the backups must meet, and the selection of the series to check.
 #[derive(Debug, Clone, Default)]
@@ -62,6 +60,10 @@ pub struct Expectations {
     pub max_age: Option<Duration>,
     /// The tables of series, and the local time zone.
     pub grouping: Grouping,
+    /// The losses that the user has accepted since the last backup.
+    pub items: ItemChoices,
+    /// The severities that the user has set. The table of a series takes precedence.
+    pub severities: SeverityOverrides,
     /// The series to check. If the list is empty, all are checked.
     pub series: Vec<String>,
     /// The products or series that must exist.
@@ -74,20 +76,12 @@ pub struct Expectations {
     pub ignored: Vec<String>,
 }
 
-/// The limit for the age of one series, and the time at which it is checked.
-#[derive(Clone, Copy)]
-struct Deadline<'a> {
-    limit: Option<AgeLimit>,
-    now: jiff::Timestamp,
-    zone: &'a TimeZone,
-}
-
 /// The state of all backups. Times are RFC 3339.
 #[derive(Debug, Clone, Serialize, JsonSchema)]
 pub struct Status {
     schema: u32,
     tool: Tool,
-    /// The verdict is `fail` if a series is missing, has no good backup that is recent enough, or its last run failed.
+    /// The verdict is `fail` if a series is missing or not ready to restore from, or if its last run failed.
     /// It is `error` if a directory or receipt could not be read, and `inconclusive` if a directory has no receipts or
     /// an age is unknown.
     verdict: &'static str,
@@ -143,7 +137,7 @@ struct Series {
     last_good: Option<Run>,
     /// Number of archives that passed and still exist.
     good_archives: usize,
-    /// Number of receipts whose archive is missing or has a different size.
+    /// Number of receipts whose archive is missing, has a different size, or was found damaged.
     lost_archives: usize,
     /// The name of the newest archive that `lost_archives` counts.
     #[serde(skip)]
@@ -260,17 +254,36 @@ impl Status {
             self.add_problem(*verdict, problem.clone());
         }
 
-        let mut series = Vec::new();
+        let mut selected = Vec::new();
         for ((product, id), runs) in found {
             let newest = runs.iter().max_by_key(|run| (run.kind == RunKind::Good, run.run.created_seconds));
             let archive = newest.map(|run| target.path().join(&run.run.archive));
             let table = archive.and_then(|archive| expected.grouping.tables.of(&archive.to_string_lossy()));
             if self.select(product, id, runs, table, expected) {
-                let max_age = expected.max_age.map(|age| SignedDuration::try_from(age).unwrap_or(SignedDuration::MAX));
-                let deadline =
-                    Deadline { limit: AgeLimit::of(table, max_age, None), now, zone: &expected.grouping.zone };
-                series.push(Series::new(&path, product.clone(), id.clone(), runs, decisions, bases, deadline));
+                let runs = oldest_first(runs, now);
+                let limit = age_limit(&runs, table, expected, now);
+                selected.push((product, id, runs, table, limit));
             }
+        }
+
+        let zone = &expected.grouping.zone;
+        let is_recent = |run: &&FoundRun| !AgeLimit::WITHOUT_SCHEDULE.is_exceeded(run.receipt.created, now, zone);
+        let is_watched = selected
+            .iter()
+            .any(|(_, _, runs, table, limit)| limit.is_some() || table.is_some() || runs.iter().any(is_recent));
+        let mut series = Vec::new();
+        for (product, id, runs, table, limit) in selected {
+            let limit = if is_watched { limit } else { Some(AgeLimit::WITHOUT_SCHEDULE) };
+            let context = SeriesContext {
+                directory: &path,
+                name: &id.name,
+                decisions,
+                bases,
+                choices: &expected.items.for_receipts_of(&id.name),
+                severities: &expected.severities.with(table.map_or(&[], |table| &table.severities)),
+                deadline: Deadline { limit, now, zone },
+            };
+            series.push(Series::new(product.clone(), id.clone(), &runs, context));
         }
 
         if is_empty {
@@ -358,15 +371,12 @@ impl Status {
 
 impl Series {
     fn new(
-        folder: &str,
         product: String,
         SeriesId { name, machine, host: clone_host, .. }: SeriesId,
-        runs: &[FoundRun],
-        decisions: &SeriesDecisions,
-        bases: &Bases<'_>,
-        deadline: Deadline<'_>,
+        runs: &[&FoundRun],
+        context: SeriesContext<'_>,
     ) -> Self {
-        let runs = oldest_first(runs, deadline.now);
+        let decisions = context.decisions;
 
         let latest_fact = |name: &str| runs.iter().rev().find_map(|run| run.facts.get(name).cloned());
         let host = clone_host.clone().or_else(|| latest_fact("host"));
@@ -376,7 +386,7 @@ impl Series {
         let lost_archives = runs.iter().filter(|run| run.kind.is_lost()).count();
         let last_lost = runs.iter().rfind(|run| run.kind.is_lost()).map(|run| run.run.archive.clone());
         let last_good = runs.iter().copied().rfind(|run| run.kind == RunKind::Good);
-        let failures = failures_after(&runs, |run| run.kind == RunKind::Good);
+        let failures = failures_after(runs, |run| run.kind == RunKind::Good);
 
         // A backup plan can have several entries that write to one series. They may back up different data with
         // different secrets, so only the runs of the same entry are compared.
@@ -385,21 +395,13 @@ impl Series {
             |run: &&FoundRun| run.kind == RunKind::Good && run.receipt.plan_entry.as_ref() == plan_entry;
         let comparable: Vec<&FoundRun> = runs.iter().copied().filter(is_comparable).collect();
         let receipts: Vec<&Receipt> = comparable.iter().map(|run| &run.receipt).collect();
-        let mut jobs = JobStatus::of(&receipts, decisions);
-        match last_good.and_then(|last| bases.find_missing(&last.receipt)) {
-            Some(MissingBase::Certain(gap)) => jobs.chain_gap = jobs.chain_gap.or(Some(gap)),
-            Some(MissingBase::Possible(warning)) => jobs.may_be_incomplete.push(warning),
-            None => {}
-        }
-        let is_of_last_job = |run: &&FoundRun| {
-            run.receipt.job.is_none() || last_good.is_some_and(|last| last.receipt.is_of_job(&run.receipt))
-        };
-        let shrank = Shrinkage::find(&comparable.iter().copied().filter(is_of_last_job).collect::<Vec<_>>());
-        let baseline = comparable.iter().rev().find_map(|run| run.receipt.baseline.as_ref());
+        let mut jobs = JobStatus::of(&receipts, decisions, context.choices);
+        let losses = std::mem::take(&mut jobs.losses);
 
-        let mut losses: Vec<Loss> = baseline.into_iter().flat_map(Baseline::reported).cloned().collect();
-        jobs.other_losses.retain(|other| losses.iter().all(|loss| loss.name != other.name));
-        losses.append(&mut jobs.other_losses);
+        let mut readiness = check_jobs(runs, context);
+        readiness.objections.retain(|objection| !objection.is_lowered(|code| context.severities.get(code)));
+        jobs.chain_gap = readiness.chain_gap;
+        jobs.may_be_incomplete.append(&mut readiness.doubts);
 
         let mut unopened = 0;
         let mut secret_changed = None;
@@ -415,15 +417,14 @@ impl Series {
 
         // If there is a good backup after the user ended the series, the series is active again.
         let ended = decisions.on(&name).ended.filter(|ended| last_good.is_none_or(|run| run.receipt.created <= *ended));
-        let (overall, problem) = match check_series(&runs, last_good, deadline) {
-            _ if ended.is_some() => (Overall::Pass, None),
-            (Overall::Pass, _) if jobs.chain_gap.is_some() => (Overall::Fail, Some(CHAIN_GAP.to_owned())),
-            result => result,
+        let (overall, problem) = match ended {
+            Some(_) => (Overall::Pass, None),
+            None => check_series(runs, last_good, &readiness.objections),
         };
         let last_good = last_good.map(|run| run.run.clone());
 
         Self {
-            folder: folder.to_owned(),
+            folder: context.directory.to_owned(),
             product,
             name,
             host,
@@ -441,7 +442,7 @@ impl Series {
             last_lost,
             failures_since: failures.len(),
             last_failure: failures.last().map(|run| run.run.clone()),
-            shrank,
+            shrank: Shrinkage::of(&receipts),
             losses,
             jobs,
             is_clone: clone_host.is_some(),
@@ -459,23 +460,46 @@ fn oldest_first(runs: &[FoundRun], now: jiff::Timestamp) -> Vec<&FoundRun> {
     in_order(&positions, now).into_iter().filter_map(|index| runs.get(index).copied()).collect()
 }
 
-/// Returns the verdict on an active series, with the problem if there is one.
-fn check_series(runs: &[&FoundRun], last_good: Option<&FoundRun>, deadline: Deadline<'_>) -> (Overall, Option<String>) {
+/// Returns the limit for the age of a series with these `runs`, which are sorted oldest first.
+fn age_limit(
+    runs: &[&FoundRun],
+    table: Option<&SeriesTable>,
+    expected: &Expectations,
+    now: jiff::Timestamp,
+) -> Option<AgeLimit> {
+    let published = || runs.iter().filter(|run| run.kind != RunKind::Failed);
+    let interval = published().next_back().and_then(|newest| newest.receipt.job_interval());
+    let schedule = Schedule::with_interval(published().map(|run| run.position()).collect(), interval, now);
+    let max_age = expected.max_age.map(|age| SignedDuration::try_from(age).unwrap_or(SignedDuration::MAX));
+    AgeLimit::of(table, max_age, schedule.as_ref())
+}
+
+/// Returns the verdict on an active series, with its worst problem. It adds what only the runs can show to the
+/// `objections` against its backups.
+fn check_series(
+    runs: &[&FoundRun],
+    last_good: Option<&FoundRun>,
+    objections: &[Objection],
+) -> (Overall, Option<String>) {
+    let first_with = |readiness| objections.iter().find(|objection| objection.readiness == readiness);
+    if let Some(objection) = first_with(Readiness::NotReady) {
+        return (Overall::Fail, Some(objection.message.clone()));
+    }
+
     // A run that passed resolves the failures before it, even if its archive was moved away later.
     let has_last_run_failed = !failures_after(runs, |run| run.kind != RunKind::Failed).is_empty();
-    let newest_archive = runs.iter().rfind(|run| run.kind != RunKind::Failed);
-    let is_newest_mismatched = newest_archive.is_some_and(|run| run.kind == RunKind::Mismatched);
-    let lacks_object_lock = last_good.is_some_and(|run| run.receipt.is_unlocked());
-    let lacks_parity = last_good.is_some_and(|run| !run.run.missing_par2_files.is_empty());
-
-    match check_last_good(last_good.map(|run| &run.run), deadline) {
-        (Overall::Pass | Overall::Inconclusive, _) if has_last_run_failed => {
-            (Overall::Fail, Some(LAST_RUN_FAILED.to_owned()))
-        }
-        (Overall::Pass, _) if is_newest_mismatched => (Overall::Fail, Some(NEWEST_MISMATCHED.to_owned())),
-        (Overall::Pass, _) if lacks_object_lock => (Overall::Fail, Some(NOT_LOCKED.to_owned())),
-        (Overall::Pass, _) if lacks_parity => (Overall::Fail, Some(NO_PARITY.to_owned())),
-        result => result,
+    let problems = [
+        (last_good.is_some_and(|run| run.run.error.is_some()), LATE_ERROR),
+        (has_last_run_failed, LAST_RUN_FAILED),
+        (last_good.is_some_and(|run| run.receipt.is_unlocked()), NOT_LOCKED),
+        (last_good.is_some_and(|run| !run.run.missing_par2_files.is_empty()), NO_PARITY),
+    ];
+    if let Some((_, problem)) = problems.into_iter().find(|(is_present, _)| *is_present) {
+        return (Overall::Fail, Some(problem.to_owned()));
+    }
+    match first_with(Readiness::Undecided) {
+        Some(objection) => (Overall::Inconclusive, Some(objection.message.clone())),
+        None => (Overall::Pass, None),
     }
 }
 
@@ -489,7 +513,7 @@ fn failures_after<'r>(runs: &[&'r FoundRun], is_success: impl Fn(&FoundRun) -> b
             (entry.is_none() || run.receipt.plan_entry == *entry) && !Jobs::are_separate(&failure.receipt, &run.receipt)
         };
         let last_success = runs.iter().rfind(|run| is_success(run) && can_resolve(run));
-        last_success.is_none_or(|success| failure.is_after(success))
+        last_success.is_none_or(|success| failure.receipt.is_after(&success.receipt))
     };
     runs.iter().copied().filter(|run| run.kind == RunKind::Failed).filter(is_unresolved).collect()
 }
@@ -497,30 +521,4 @@ fn failures_after<'r>(runs: &[&'r FoundRun], is_success: impl Fn(&FoundRun) -> b
 #[expect(clippy::trivially_copy_pass_by_ref, reason = "serde passes a reference")]
 fn is_zero(count: &usize) -> bool {
     *count == 0
-}
-
-/// Checks the last good backup of a series, and returns the verdict with the problem, if there is one.
-fn check_last_good(last_good: Option<&Run>, deadline: Deadline<'_>) -> (Overall, Option<String>) {
-    let Some(run) = last_good else { return (Overall::Fail, Some("no good backup".to_owned())) };
-    if run.age_seconds < -MAX_CLOCK_DIFFERENCE {
-        let problem = "the last good backup is from the future, so its age is unknown; check the clocks";
-        return (Overall::Inconclusive, Some(problem.to_owned()));
-    }
-    // For example, the engine may not have started again after the backup.
-    if run.error.is_some() {
-        return (Overall::Fail, Some("the archive is good, but its run ended with an error".to_owned()));
-    }
-    let Some(limit) = deadline.limit else { return (Overall::Pass, None) };
-    let made = deadline.now.saturating_sub(SignedDuration::from_secs(run.age_seconds)).unwrap_or_default();
-    if limit.is_exceeded(made, deadline.now, deadline.zone) {
-        let limit = text::duration(limit.max_age.as_secs()) + &limit.describe_days();
-        return (
-            Overall::Fail,
-            Some(format!(
-                "the last good backup is older than {limit}; if this backup has been discontinued, leave it \
-                 out with --ignore-cluster, or give its series to `veritar series` with --end"
-            )),
-        );
-    }
-    (Overall::Pass, None)
 }

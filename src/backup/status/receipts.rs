@@ -6,11 +6,11 @@
 use std::collections::BTreeMap;
 
 use veritar_core::{escaped_message, escaped_path, escaped_short};
-use veritar_history::SeriesPosition;
 use veritar_history::document::{Overall, Receipt, SeriesDecisions, SeriesId};
+use veritar_history::{SeriesPosition, judgement};
 
 use super::Run;
-use crate::publish::{ArchiveState, PublishError, Target, survey};
+use crate::publish::{ArchiveState, FoundReceipt, PublishError, Survey, Target, survey};
 
 /// A sequence number that sorts a refused run after all other runs.
 const AFTER_ALL_RUNS: u64 = u64::MAX;
@@ -36,12 +36,19 @@ pub(super) enum RunKind {
     Good,
     /// The run passed, but its archive is missing. It may have been moved away.
     Missing,
-    /// The run passed, but its archive has a different size.
+    /// The run passed, but its archive has a different size, or was found damaged.
     Mismatched,
     Failed,
 }
 
 impl RunKind {
+    pub(super) fn archive_state(self) -> judgement::ArchiveState {
+        match self {
+            Self::Good => judgement::ArchiveState::Present,
+            Self::Missing => judgement::ArchiveState::Moved,
+            Self::Mismatched | Self::Failed => judgement::ArchiveState::Unusable,
+        }
+    }
     pub(super) fn is_lost(self) -> bool {
         matches!(self, Self::Missing | Self::Mismatched)
     }
@@ -73,45 +80,26 @@ fn read(
     now: jiff::Timestamp,
     problems: &mut Vec<(Overall, String)>,
 ) -> Result<(RunsBySeries, SeriesDecisions), PublishError> {
-    let (found, decisions) = survey(target)?;
-    let decisions = decisions.unwrap_or_else(|error| {
-        problems.push((Overall::Error, error.to_string()));
-        SeriesDecisions::default()
-    });
-
-    let mut receipts = Vec::new();
-    for found in found {
-        match found.receipt {
-            Ok(mut receipt) => {
-                decisions.archives.apply_to(&mut receipt);
-                let kind = match found.archive {
-                    _ if found.is_failure || !receipt.has_passed() => RunKind::Failed,
-                    ArchiveState::Present => RunKind::Good,
-                    ArchiveState::Missing => RunKind::Missing,
-                    ArchiveState::Mismatched => RunKind::Mismatched,
-                };
-                receipts.push((kind, found.missing_parity, receipt));
-            }
-            Err(reason) => {
-                let path = escaped_path(&target.path().join(&found.file)).to_string();
-                problems.push(if found.is_empty_report {
-                    (Overall::Fail, format!("a run failed and could not write its report {path}; the disk may be full"))
-                } else {
-                    (Overall::Error, format!("receipt {path} was ignored: {}", escaped_message(&reason)))
-                });
-            }
-        }
+    let Survey { runs, invalid, empty_reports, decisions, invalid_decisions } = survey(target)?;
+    let path_of = |file: &str| escaped_path(&target.path().join(file)).to_string();
+    problems.extend(invalid_decisions.map(|error| (Overall::Error, error.to_string())));
+    for (file, reason) in invalid {
+        problems
+            .push((Overall::Error, format!("receipt {} was ignored: {}", path_of(&file), escaped_message(&reason))));
+    }
+    for file in empty_reports {
+        let problem = format!("a run failed and could not write its report {}; the disk may be full", path_of(&file));
+        problems.push((Overall::Fail, problem));
     }
 
-    let ids = decisions.ids(receipts.iter().map(|(.., receipt)| receipt));
     let mut series = RunsBySeries::new();
-    for ((kind, missing_parity, receipt), mut id) in receipts.into_iter().zip(ids) {
-        id.name = escaped_message(&id.name);
+    for (id, runs) in decisions.form_series(runs) {
         // Several entries of a backup plan can write to one series. The status shows them as one.
-        id.plan_entry = None;
-        let key = (escaped_message(&receipt.product), id);
-        let run = FoundRun::new(kind, &missing_parity, receipt, now);
-        series.entry(key).or_default().push(run);
+        let id = SeriesId { name: escaped_message(&id.name), plan_entry: None, ..id };
+        for (receipt, found) in runs {
+            let key = (escaped_message(&receipt.product), id.clone());
+            series.entry(key).or_default().push(FoundRun::new(receipt, &found, now));
+        }
     }
     add_refused(&mut series);
     Ok((series, decisions))
@@ -141,7 +129,13 @@ fn add_refused(series: &mut RunsBySeries) {
 }
 
 impl FoundRun {
-    fn new(kind: RunKind, missing_parity: &[String], receipt: Receipt, now: jiff::Timestamp) -> Self {
+    fn new(receipt: Receipt, found: &FoundReceipt, now: jiff::Timestamp) -> Self {
+        let kind = match found.archive {
+            None => RunKind::Failed,
+            Some(ArchiveState::Present) => RunKind::Good,
+            Some(ArchiveState::Missing) => RunKind::Missing,
+            Some(ArchiveState::Mismatched) => RunKind::Mismatched,
+        };
         let created = receipt.created;
         Self {
             kind,
@@ -151,30 +145,19 @@ impl FoundRun {
                 created_seconds: created.as_second(),
                 age_seconds: now.as_second().saturating_sub(created.as_second()),
                 bytes: receipt.bytes,
-                error: receipt.first_error().map(escaped_message),
+                error: found.error.as_deref().map(escaped_message),
                 new_warnings: receipt.new_warnings.iter().map(|warning| escaped_message(warning)).collect(),
                 redundancy_percent: receipt.redundancy.as_ref().map(|redundancy| redundancy.percent),
-                missing_par2_files: missing_parity.iter().map(|file| escaped_short(file.as_bytes())).collect(),
+                missing_par2_files: found.missing_parity.iter().map(|file| escaped_short(file.as_bytes())).collect(),
             },
             // A refused run has no archive and no sequence number.
             sequence: if receipt.archive.is_empty() { AFTER_ALL_RUNS } else { receipt.sequence },
             facts: receipt.origin(),
-            receipt: receipt.without_details(),
+            receipt,
         }
     }
 
     pub(super) fn position(&self) -> SeriesPosition<'_> {
         SeriesPosition { numbered: Some((&self.receipt.family, self.sequence)), taken: Some(self.receipt.created) }
-    }
-
-    /// Returns whether this run started after `other`. A refused run has no sequence number, and joined series were
-    /// numbered separately, so those are compared by time.
-    pub(super) fn is_after(&self, other: &Self) -> bool {
-        if self.receipt.archive.is_empty() || self.receipt.family != other.receipt.family {
-            self.receipt.created > other.receipt.created
-        } else {
-            // Only a good run advances the number. A failure with the same number as a good run therefore came first.
-            self.sequence > other.sequence
-        }
     }
 }

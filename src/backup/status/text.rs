@@ -85,7 +85,7 @@ fn detail_rows(series: &Series, has_namesake: bool) -> Vec<(&'static str, String
         if let Some(error) = &run.error {
             rows.push(("error", error.clone()));
         }
-        for warning in &run.new_warnings {
+        for warning in run.new_warnings.iter().filter(|warning| !repeats_problem(series, warning)) {
             rows.push(("warning", warning.clone()));
         }
     }
@@ -110,7 +110,7 @@ fn detail_rows(series: &Series, has_namesake: bool) -> Vec<(&'static str, String
         rows.push(("size", shrinkage.to_string()));
     }
     for warning in series.losses.iter().map(|loss| loss.warning(&series.name)) {
-        if !rows.iter().any(|(_, text)| text.contains(&warning)) {
+        if !repeats_problem(series, &warning) && !rows.iter().any(|(_, text)| text.contains(&warning)) {
             rows.push(("warning", warning));
         }
     }
@@ -147,7 +147,7 @@ fn detail_rows(series: &Series, has_namesake: bool) -> Vec<(&'static str, String
         let newest = if lost > 1 { "the newest is " } else { "" };
         rows.push((
             "lost",
-            format!("{} missing or not of the size in the receipt: {newest}{last}", counted(lost, "archive")),
+            format!("{} missing, damaged or not of the size in the receipt: {newest}{last}", counted(lost, "archive")),
         ));
     }
     if let Some(run) = &series.last_failure {
@@ -163,13 +163,20 @@ fn detail_rows(series: &Series, has_namesake: bool) -> Vec<(&'static str, String
     rows
 }
 
+/// Whether `warning` is about the loss that the heading of the series already reports.
+fn repeats_problem(series: &Series, warning: &str) -> bool {
+    let Some(problem) = &series.problem else { return false };
+    let mut options = series.losses.iter().map(|loss| loss.option(&series.name));
+    options.any(|option| problem.contains(&option) && warning.contains(&option))
+}
+
 fn ago(seconds: i64) -> String {
     if seconds < 0 { format!("{} in the future", duration(-seconds)) } else { format!("{} ago", duration(seconds)) }
 }
 
 /// Formats a duration in the largest unit that gives a count of at least two. Days are only used from three days on,
 /// because limits such as 26 hours are common.
-pub(super) fn duration(seconds: i64) -> String {
+fn duration(seconds: i64) -> String {
     let (count, unit) = if (0..2 * MINUTE).contains(&seconds) {
         (seconds, "second")
     } else if (2 * MINUTE..2 * HOUR).contains(&seconds) {

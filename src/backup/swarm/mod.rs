@@ -36,7 +36,7 @@ use crate::context::BackupContext;
 use crate::docker::{EngineInfo, NodeState};
 use crate::error::BackupError;
 use crate::naming::{archive_name, sanitize};
-use crate::product::{Inspection, PlannedStep, Product, ProductReport};
+use crate::product::{Consistency, Inspection, PlannedStep, Product, ProductReport};
 use crate::product_file;
 use crate::publish::PublishError;
 use containers::Containers;
@@ -470,7 +470,7 @@ impl Product for Swarm {
             self.pack_stopped(inspected, context, out)?
         };
         let mut report = ProductReport::default();
-        report.add_packed(&packed);
+        report.add_packed(&packed, Consistency::Verified);
         Ok(report)
     }
 }

@@ -51,10 +51,10 @@ pub(crate) struct Audit {
     pub(crate) parts: Vec<PartName>,
     #[command(flatten)]
     pub(crate) selection: SelectionArgs,
-    /// Count other series for the verdict, next to a cluster
+    /// Count single archives for the verdict, next to a cluster
     ///
-    /// If there are backups of a cluster, veritar only lists the other series by default. With this option, they must
-    /// be ready too, and the report has their restore steps. They never make up for a missing backup of the cluster.
+    /// Next to the backups of a cluster, every series must be ready. By default, a single archive without a receipt or
+    /// a table only counts if it is damaged.
     #[arg(long, help_heading = "Requirements", hide_short_help = true)]
     pub(crate) all_series: bool,
     /// Audit only this series
@@ -93,7 +93,8 @@ pub(crate) struct Audit {
     /// a duration such as 26h or 8d. A number without a unit means days. The `max-age` in the table of a series takes
     /// precedence.
     ///
-    /// By default, the limit is twice the usual time between the backups, plus two days. A single backup has no limit.
+    /// By default, the limit is twice the usual time between the backups, plus two days. If nothing in a directory
+    /// shows a schedule, and its newest backup is older than 35 days, the result is undecided.
     #[arg(long, value_name = "DURATION", value_parser = duration, env = "VERITAR_MAX_AGE", hide_env = true)]
     pub(crate) max_age: Option<Duration>,
     /// Maximum time between the backups of the parts

@@ -363,7 +363,7 @@ impl AuditReport<'_> {
                     write_audited_archives(text, self.audit, self.records)
                 })?;
                 let document = audit_document(self.audit, self.records, false).with_full_records(self.packed);
-                write_html(out, verdict.into(), finished, &document.for_page(), &text)
+                write_html(out, veritar_audit::headline(verdict), finished, &document.for_page(), &text)
             }
             VerdictFormat::Intoto => {
                 let mut claim = Claim::default();

@@ -78,7 +78,8 @@ pub(crate) fn run(args: &PruneArgs) -> Result<Exit, CliError> {
         let mut selected: Vec<SeriesId> = history.series().into_iter().collect();
         known_series.extend(selected.iter().map(|series| series.name.clone()));
         selected.retain(|series| args.series.is_empty() || args.series.contains(&series.name));
-        for (series, result) in selected.iter().zip(pruner.prune_each(&selected)) {
+        for (series, mut result) in selected.iter().zip(pruner.prune_each(&selected)) {
+            result.warnings.extend(result.level_warning(&series.name));
             if !result.warnings.is_empty() {
                 exit = exit.worse(Exit::InputOutput);
             }

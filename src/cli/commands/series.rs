@@ -72,8 +72,8 @@ pub(crate) struct SeriesArgs {
     expire: Vec<String>,
     /// Confirm that an archive is a full backup
     ///
-    /// Use this option if veritar takes the archive for an increment, and you know that it has all files. It can then
-    /// replace the older archives. This option can be repeated.
+    /// Use this option if the level of the archive is unknown or veritar takes it for an increment, and you know
+    /// that it has all files. It can then replace the older archives. This option can be repeated.
     #[arg(long, value_name = "ARCHIVE")]
     full: Vec<String>,
     /// Protect an archive from deletion

@@ -6,11 +6,12 @@ use std::time::Duration;
 use clap::builder::{OsStringValueParser, TypedValueParser as _};
 use clap::{Args as ClapArgs, ValueEnum, ValueHint};
 use veritar_backup::{Expectations, Status, Target, write_status, write_status_metrics};
+use veritar_history::AcceptedLoss;
 use veritar_report::{TextOutput, TextWriter, write_json_pretty};
 
 use crate::cli::args::inputs::Inputs;
 use crate::cli::args::selection::{SelectionArgs, unknown_series};
-use crate::cli::args::{TableArgs, values};
+use crate::cli::args::{TableArgs, options, values};
 use crate::cli::reports::report_file::ReportFile;
 use crate::cli::terminal::exit::{CliError, Exit};
 use crate::cli::terminal::json_layout::{JsonLayout, JsonOutput};
@@ -23,9 +24,9 @@ const EXAMPLES: &str = "Examples:
   # Write metrics for Prometheus
   veritar status /backups --quiet --report prometheus=backups.prom
 
-Exit codes: 0 if all series are good, 1 if a backup is missing, too old or has
-failed, 2 for a usage error, 3 if there are no receipts or an age is unknown,
-and 4 if a file could not be read or written.";
+Exit codes: 0 if all series are ready, 1 if a backup is missing, too old, has
+failed or has lost data, 2 for a usage error, 3 if there are no receipts or an
+age is unknown, and 4 if a file could not be read or written.";
 
 #[derive(Debug, ClapArgs)]
 #[command(after_help = EXAMPLES)]
@@ -36,16 +37,26 @@ pub(crate) struct StatusArgs {
     #[arg(required = true, value_name = "DIRECTORY", value_hint = ValueHint::DirPath)]
     #[arg(value_parser = OsStringValueParser::new().try_map(Target::parse))]
     folders: Vec<Target>,
-    /// Fail if the last good backup is older than this
+    /// Fail if the last good backup is older than this [default: inferred from the schedule]
     ///
     /// Give a duration such as 26h or 8d. A number without a unit means days.
     ///
     /// Use `status` to monitor backups that `veritar backup` writes. It reads only receipts, so it is fast and needs no
-    /// passphrase. However, it cannot see damage inside an archive. To find damage, or to check the backups of another
-    /// program, use `veritar verify --max-age`. To check that the backups can be restored, use
+    /// passphrase. It only knows of damage that `backup` or `prune` has found. To find damage, or to check the
+    /// backups of another program, use `veritar verify --max-age`. To check that the backups can be restored, use
     /// `veritar audit --max-age`.
     #[arg(long, value_name = "DURATION", value_parser = values::duration, env = "VERITAR_MAX_AGE", hide_env = true)]
     max_age: Option<Duration>,
+    /// Accept a loss that the last backup has reported (repeatable)
+    ///
+    /// Give the value that the message shows. The next backup needs it too, and then records it.
+    #[arg(long, value_name = "NAME", env = "VERITAR_ACCEPT_LOSS", hide_env = true)]
+    accept_loss: Vec<String>,
+    /// Change a severity; CODE=warning lets a series pass
+    ///
+    /// The codes are those of `veritar audit`, such as audit/too-old. This option can be repeated.
+    #[arg(long, value_name = "CODE=SEVERITY", hide_short_help = true)]
+    severity: Vec<String>,
     /// Require a product, a series or N series
     ///
     /// If you give the name of a product or series, the command fails if there is no backup of it. If you give a
@@ -101,7 +112,7 @@ pub(crate) fn run(args: &StatusArgs) -> Result<Exit, CliError> {
         }
     }
 
-    let status = Status::read(&directories, &expectations(args), jiff::Timestamp::now());
+    let status = Status::read(&directories, &expectations(args)?, jiff::Timestamp::now());
     args.selection.check(|name| status.is_known(name))?;
     if let Some(name) = args.series.iter().find(|name| !status.is_known(name)) {
         return Err(unknown_series(name));
@@ -129,13 +140,15 @@ pub(crate) fn run(args: &StatusArgs) -> Result<Exit, CliError> {
     Ok(if errors.is_empty() { exit } else { exit.worse(Exit::InputOutput) })
 }
 
-fn expectations(args: &StatusArgs) -> Expectations {
+fn expectations(args: &StatusArgs) -> Result<Expectations, CliError> {
     let mut expected = Expectations {
         max_age: args.max_age,
         grouping: args.tables.grouping(),
         series: args.series.clone(),
+        severities: options::severities(&args.severity)?,
         ..Expectations::default()
     };
+    expected.items.accepted = args.accept_loss.iter().map(|text| AcceptedLoss::parse(text)).collect();
     expected.selected.clone_from(&args.selection.cluster);
     expected.ignored.clone_from(&args.selection.ignore);
     for word in &args.expect {
@@ -144,7 +157,7 @@ fn expectations(args: &StatusArgs) -> Expectations {
             Err(_) => expected.names.push(word.clone()),
         }
     }
-    expected
+    Ok(expected)
 }
 
 fn write(out: &mut dyn TextWriter, format: StatusFormat, status: &Status, run: Option<&str>) -> std::io::Result<()> {

@@ -6,6 +6,8 @@ use jiff::Timestamp;
 use jiff::tz::Offset;
 use veritar_core::shell_quoted;
 
+use crate::census::is_inside;
+
 /// The form of the time in an acceptance. It needs no quotes in a shell.
 const TIME_FORMAT: &str = "%Y-%m-%dT%H%M%SZ";
 
@@ -33,6 +35,13 @@ impl ItemChoices {
         }
     }
 
+    /// Returns the decisions about the series that receipts call `series`.
+    #[must_use]
+    pub fn for_receipts_of(&self, series: &str) -> Self {
+        // An audit adds details to the name in parentheses, such as the host.
+        self.for_series(|name| name.strip_prefix(series).is_some_and(|rest| rest.is_empty() || rest.starts_with(" (")))
+    }
+
     /// Returns the times at which the user has accepted exactly `item`, in seconds since 1970.
     pub fn times_of<'c>(&'c self, item: &'c str) -> impl Iterator<Item = i64> + 'c {
         let named = self.accepted.iter().filter(move |accepted| accepted.item == item);
@@ -43,6 +52,17 @@ impl ItemChoices {
     pub fn accepts_backup(&self, time: Timestamp) -> bool {
         let mut for_all_items = self.accepted.iter().chain(&self.silenced).filter(|loss| loss.is_for_all_items());
         for_all_items.any(|loss| loss.occasion.as_ref().is_some_and(|only| only.since.as_second() == time.as_second()))
+    }
+
+    /// Whether the user has accepted the file at `path` for good, by naming it or a directory around it.
+    pub fn accepts_path(&self, path: &str) -> bool {
+        let trimmed = |path: &'_ str| path.trim_start_matches("./").trim_matches('/').to_owned();
+        let path = trimmed(path);
+        let mut lasting = self.accepted.iter().chain(&self.silenced).filter(|accepted| !accepted.is_exact());
+        lasting.any(|accepted| {
+            let item = trimmed(&accepted.item);
+            item == "." || item == path || (!item.is_empty() && is_inside(&path, &item))
+        })
     }
 
     /// Returns the decisions without the acceptances that name only an item. Returns `None` if there are none of those.

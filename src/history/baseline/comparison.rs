@@ -10,15 +10,16 @@ use jiff::Timestamp;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
-use super::acceptance::{AcceptedLoss, ItemChoices};
+use super::acceptance::ItemChoices;
 use super::ancestry::Ancestry;
 use super::loss::{Loss, Sighting};
 use super::moves::{Move, Moves};
-use super::returns::{Completeness, SupersededLoss};
+use super::returns::SupersededLoss;
 use super::sealing::sealed;
+use super::severity::{LossCause, is_substantial};
 use super::stored_items::{self, StoredItems};
-use super::tracked::{Absence, Tracked, is_remainder, is_zero};
-use crate::census::{Census, Item, ItemKey, ItemKind, Naming, ancestors, inside};
+use super::tracked::{Absence, Tracked, is_remainder};
+use crate::census::{Census, Item, ItemKey, ItemKind, Naming, ancestors, inside, is_zero};
 
 /// The baseline remembers at most this many items that are not in the latest census, apart from lost databases and
 /// named paths. That is more than one census has.
@@ -64,9 +65,6 @@ pub struct Baseline {
     #[serde(skip_serializing_if = "BTreeMap::is_empty")]
     #[schemars(with = "BTreeMap<String, String>")]
     pub(super) accepted_databases: BTreeMap<String, Timestamp>,
-    /// The sequence number of the last full backup, if the later ones look like increments.
-    #[serde(skip_serializing_if = "Option::is_none")]
-    pub(super) last_complete: Option<u64>,
     ancestry: Ancestry,
     /// The baselines of joined series, with the items that no later backup has had. They stay separate because their
     /// names can have another salt.
@@ -208,14 +206,14 @@ impl Baseline {
         self.list_losses();
     }
 
-    /// Gives the sealed losses their names, as far as `census` has them.
-    pub fn reveal(&mut self, census: &Census) {
+    /// Gives the sealed losses their names, as far as they are among the `known` ones.
+    pub fn reveal<'n>(&mut self, known: impl Iterator<Item = &'n String> + Clone) {
         if !self.losses.iter().any(|loss| loss.is_sealed) {
             return;
         }
         let mut names = BTreeMap::new();
         for salt in self.salts() {
-            names.extend(census.names().map(|name| (sealed(name, salt), name)));
+            names.extend(known.clone().map(|name| (sealed(name, salt), name)));
         }
         for loss in self.losses.iter_mut().filter(|loss| loss.is_sealed) {
             if let Some(name) = names.get(&loss.name) {
@@ -235,26 +233,6 @@ impl Baseline {
         }
     }
 
-    /// Removes the `accepted` items from the list of losses, as the next backup will.
-    pub fn hide_losses(&mut self, accepted: &[AcceptedLoss]) {
-        let mut losses = std::mem::take(&mut self.losses);
-        let is_accepted = |loss: &mut Loss| accepted.iter().any(|accepted| self.covers(accepted, loss));
-        let hidden: Vec<Loss> = losses.extract_if(.., is_accepted).collect();
-        for loss in hidden.iter().filter(|loss| loss.kind == ItemKind::Database) {
-            self.add_accepted_database(&loss.name, &loss.last);
-        }
-        self.losses = losses;
-    }
-
-    /// Whether an acceptance covers one of the losses of this baseline.
-    pub fn covers(&self, accepted: &AcceptedLoss, loss: &Loss) -> bool {
-        self.applies_to(accepted, &loss.name) && accepted.covers_period(loss.last.time, loss.began())
-    }
-
-    fn applies_to(&self, accepted: &AcceptedLoss, name: &str) -> bool {
-        accepted.is_for_all_items() || self.is_named_by(name, &accepted.item)
-    }
-
     /// Forgets the items that have been absent since the backup at `since`, if `is_intended` says so.
     pub fn forget_absent_since(&mut self, since: Timestamp, is_intended: impl Fn(&Loss) -> bool) {
         let mut items = std::mem::take(&mut self.items);
@@ -272,27 +250,7 @@ impl Baseline {
         self.losses.iter().filter(|loss| loss.is_reported)
     }
 
-    /// Whether one of `choices` names the item or one of its parents, in plain or in sealed form.
-    pub fn is_named_in(&self, name: &str, choices: &[String]) -> bool {
-        choices.iter().any(|choice| self.is_named_by(name, choice))
-    }
-
-    fn is_named_by(&self, name: &str, choice: &str) -> bool {
-        let path = if choice == "." { "" } else { choice.trim_start_matches("./").trim_matches('/') };
-        let is_within = |parent: &str| ancestors(name).chain([name]).any(|path| path == parent);
-        !choice.is_empty() && (is_within(path) || self.salts().any(|salt| is_within(&sealed(path, salt))))
-    }
-
-    /// Whether the user has accepted that an item is not in the latest backup. `previous` is the backup before that.
-    fn is_accepted(&self, name: &str, tracked: &Tracked, previous: &Sighting, choices: &ItemChoices) -> bool {
-        let last_seen = tracked.last.as_ref().unwrap_or(previous).time;
-        let since = tracked.absence.as_ref().map_or(self.latest.time, |absence| absence.since);
-        let covers =
-            |accepted: &AcceptedLoss| self.applies_to(accepted, name) && accepted.covers_period(last_seen, since);
-        choices.accepted.iter().any(covers)
-    }
-
-    fn salts(&self) -> impl Iterator<Item = &str> {
+    pub(super) fn salts(&self) -> impl Iterator<Item = &str> {
         self.joined.iter().chain([self]).filter_map(|baseline| baseline.salt.as_deref())
     }
 
@@ -304,19 +262,9 @@ impl Baseline {
         self.salt.as_ref().map_or(Cow::Borrowed(name), |salt| Cow::Owned(sealed(name, salt)))
     }
 
-    /// Compares the census of the next intact backup with the baseline, and updates [`Self::losses`].
-    pub fn add(&mut self, census: &Census, backup: Sighting, choices: &ItemChoices) {
-        self.add_with(census, backup, choices, Completeness::Assumed);
-    }
-
-    /// Like [`Self::add`]. Returns the largest loss of each archive that is no longer protected because of newer ones.
-    pub(crate) fn add_with(
-        &mut self,
-        census: &Census,
-        backup: Sighting,
-        choices: &ItemChoices,
-        completeness: Completeness,
-    ) -> Vec<Loss> {
+    /// Compares the census of the next intact backup with the baseline, and updates [`Self::losses`]. Returns the
+    /// largest loss of each archive that is no longer protected because of newer ones.
+    pub fn add(&mut self, census: &Census, backup: Sighting, choices: &ItemChoices) -> Vec<Loss> {
         if census.version != Census::VERSION {
             return Vec::new();
         }
@@ -330,6 +278,7 @@ impl Baseline {
         if self.salt.is_some() {
             stored.to_mut().items =
                 census.items.iter().map(|(name, item)| (self.stored_name(name).into_owned(), *item)).collect();
+            stored.to_mut().empty = census.empty.iter().map(|name| self.stored_name(name).into_owned()).collect();
             for gaps in stored.to_mut().gaps.values_mut() {
                 *gaps = gaps.iter().map(|(place, gap)| (self.stored_name(place).into_owned(), gap.clone())).collect();
             }
@@ -338,11 +287,14 @@ impl Baseline {
             self.since = backup.time;
         }
         let previous = std::mem::replace(&mut self.latest, backup);
+        self.forget_recounted(&stored);
         self.keep_remainders(&previous, choices);
         self.find_superseded(&stored, &previous, choices);
-        self.allow_for_increments(completeness, &previous);
+
         self.forget_new_mail(census);
         let renamed = self.find_absences(&stored, &previous, choices);
+        self.find_replaced_keys(&stored);
+        self.end_losses_of_spools(choices);
 
         let is_size_known = !census.is_incremental;
         for (name, item) in census.items.iter().filter(|(_, item)| item.amount() > 0) {
@@ -359,6 +311,9 @@ impl Baseline {
                     ItemKey::of(name),
                     is_size_known,
                 );
+                if !census.counts_scrambled {
+                    tracked.readable = 0;
+                }
                 if taken_over.contains(name) {
                     tracked.establish();
                 }
@@ -367,6 +322,7 @@ impl Baseline {
         for (name, streak) in renamed {
             self.items.entry(name).and_modify(|tracked| tracked.continue_streak(streak));
         }
+        self.end_losses_of_spools(choices);
         self.backups = self.backups.saturating_add(1);
         self.backups_with_objects = self.backups_with_objects.saturating_add((!census.objects.is_empty()).into());
         let displaced = self.list_losses();
@@ -381,6 +337,15 @@ impl Baseline {
             joined.items.retain(|_, tracked| tracked.is_lost() || tracked.is_unconfirmed());
         }
         self.joined.retain(|joined| !joined.items.is_empty() || !joined.superseded.is_empty());
+    }
+
+    /// Forgets the counts that include rows which the census leaves out, because the difference is no loss.
+    fn forget_recounted(&mut self, census: &Census) {
+        for (name, _) in census.items.iter().filter(|(_, item)| item.is_recounted) {
+            if self.items.get(name).is_some_and(|tracked| !tracked.item.is_recounted && !tracked.is_lost()) {
+                self.items.remove(name);
+            }
+        }
     }
 
     /// In a Maildir, mail moves from `new` to `cur` when it is read. Its files still count for the mailbox.
@@ -425,19 +390,26 @@ impl Baseline {
             let is_absent = now.is_some() || census.proves_absence(name, &tracked.item, tracked.key());
             // If the user still names the path, its data is expected there.
             let is_named = census.items.get(name).is_some_and(|now| now.naming == Naming::Path);
-            let may_have_moved = is_absent && tracked.absence.is_none() && (!is_named || name.is_empty());
+            let is_new_absence = is_absent && tracked.absence.is_none();
+            let cause = if is_new_absence { tracked.cause_of_loss(name, now, census) } else { None };
+            let is_scrambled = cause == Some(LossCause::Scrambled);
+            let may_have_moved = is_new_absence && !is_scrambled && (!is_named || name.is_empty());
             let moved = if may_have_moved { moves.get_or_insert_with(new_moves).find(name, tracked) } else { None };
             let is_accepted = self.is_accepted(name, tracked, previous, choices)
                 || now.is_some_and(|now| self.is_thinned_by_accepted(name, &tracked.item, now, previous, choices));
             if is_accepted && tracked.item.kind == ItemKind::Database {
                 accepted_databases.push((name.clone(), tracked.last.as_ref().unwrap_or(previous).clone()));
             }
-            let is_rotated = is_absent && tracked.absence.is_none() && census.has_rotated_away(name, &tracked.item);
+            let is_rotated = is_new_absence && census.has_rotated_away(name, &tracked.item);
             let is_unwatched =
                 !is_absent && !tracked.is_lost() && census.has_left_out(name, &tracked.item, tracked.key());
             if moved == Some(Move::Certain) && !tracked.is_volatile() {
                 let new_name = moves.as_ref().and_then(|moves| moves.new_name(name));
                 renamed.extend(new_name.map(|new_name| (new_name.to_owned(), tracked.streak)));
+            }
+            if is_accepted && is_substantial(&tracked.item) && census.has_emptied(name) {
+                changed.push((name.clone(), Some(tracked.after_acceptance(previous, self.latest.time))));
+                continue;
             }
             if moved == Some(Move::Certain) || is_accepted || is_rotated || is_unwatched {
                 changed.push((name.clone(), None));
@@ -451,8 +423,10 @@ impl Baseline {
                     || is_named
                     || self.is_named_in(name, &choices.watched);
                 let backups = if tracked.item.object.is_some() { self.backups_with_objects } else { self.backups };
-                let is_loss = tracked.is_expected(backups, is_watched);
-                let new_absence = || Box::new(Absence { since: self.latest.time, is_loss, ..Absence::default() });
+                let is_loss = is_scrambled || tracked.is_expected(backups, is_watched);
+                let was_empty = tracked.absence.as_ref().is_some_and(|absence| absence.left.is_none());
+                let new_absence =
+                    || Box::new(Absence { since: self.latest.time, is_loss, cause, ..Absence::default() });
                 let absence = tracked.absence.get_or_insert_with(new_absence);
                 absence.backups = absence.backups.saturating_add(1);
                 let can_be_hollow = |now: &Item| now.kind != ItemKind::Directory && now.object.is_none();
@@ -462,8 +436,11 @@ impl Baseline {
                 absence.is_named = is_named;
                 absence.remainder = now.copied().filter(is_remainder);
                 absence.left = now.copied().filter(|now| now.amount() > 0);
+                let counted = now.filter(|_| census.counts_scrambled && !census.is_incremental);
+                absence.readable = counted.map_or(0, Tracked::watched_readable_files);
                 absence.is_unreadable = census.is_unreadable(name) || (absence.is_unreadable && !is_absent);
                 tracked.item.is_minor |= moved == Some(Move::Possible);
+                tracked.follow_refills(was_empty);
             } else if census.is_incremental {
                 // The item is unchanged.
                 tracked.streak = tracked.streak.saturating_add(1);
@@ -545,6 +522,8 @@ impl Baseline {
             kind: tracked.item.kind,
             object: tracked.item.object,
             is_severe: tracked.is_severe(),
+            cause: tracked.cause(),
+            is_accepted: tracked.absence.as_ref().is_some_and(|absence| absence.is_routine),
             count: tracked.item.count,
             bytes: tracked.item.bytes,
             has_rest: tracked.absence.as_ref().is_some_and(|absence| absence.has_rest),

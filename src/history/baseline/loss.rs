@@ -9,6 +9,7 @@ use veritar_core::code::{self, Code};
 use veritar_core::{Finding, Location, counted, escaped, human_bytes, shell_quoted};
 
 use super::acceptance::{AcceptedLoss, ItemChoices};
+use super::severity::LossCause;
 use crate::census::{Census, HashedPath, ItemKind, ObjectKind, repository_name};
 
 /// One backup of a series.
@@ -38,9 +39,16 @@ pub struct Loss {
     /// Present if it is a table of a swarm, or a repository.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub object: Option<ObjectKind>,
-    /// Whether it is a database whose loss makes the series not ready.
+    /// Whether the loss makes the backup not ready, unless it is `accepted`.
     #[serde(rename = "severe")]
     pub is_severe: bool,
+    /// Present if the loss of a directory or table is severe.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub cause: Option<LossCause>,
+    /// Whether the settings of the job have accepted the loss, or it belongs to an upgrade of the product. Retention
+    /// still keeps the last copy.
+    #[serde(rename = "accepted", skip_serializing_if = "std::ops::Not::not")]
+    pub is_accepted: bool,
     /// The files, tables or rows that it had, if they were counted.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub count: Option<u64>,
@@ -94,9 +102,19 @@ impl Loss {
         self.is_severe || self.is_named
     }
 
-    /// Whether a database or table was there without its rows, which an increment cannot explain.
-    pub(super) fn has_emptied_database(&self) -> bool {
-        self.kind == ItemKind::Table || (self.kind == ItemKind::Database && self.has_rest)
+    /// Whether the loss makes the backup not ready.
+    pub fn is_fault(&self) -> bool {
+        self.is_severe && self.is_reported && !self.is_accepted
+    }
+
+    /// Whether ransomware seems to have encrypted the whole backup.
+    pub fn is_total(&self) -> bool {
+        self.cause == Some(LossCause::Scrambled) && self.name.is_empty()
+    }
+
+    /// Says what has happened to which item.
+    pub fn describe(&self) -> String {
+        format!("{} {}", self.subject(), self.state().0)
     }
 
     /// Returns the finding code for the loss.
@@ -140,6 +158,8 @@ impl Loss {
     /// Returns what has happened to the item, and the preposition that goes with it.
     fn state(&self) -> (&'static str, &'static str) {
         match (self.kind, self.has_rest) {
+            _ if self.cause == Some(LossCause::Scrambled) => ("seems to be encrypted by ransomware", "in"),
+            _ if self.cause == Some(LossCause::Emptied) => ("is empty", "in"),
             _ if self.is_unreadable => ("has an unknown format or key", "in"),
             (_, false) if self.object.is_some_and(ObjectKind::is_of_swarm) => ("is empty", "in"),
             (ItemKind::Database, true) => ("is empty", "in"),
@@ -183,10 +203,9 @@ impl Loss {
         let is_name_hidden = self.is_sealed && !self.object.is_some_and(ObjectKind::is_of_swarm);
         let hint = if is_name_hidden { "; `veritar audit` shows the name" } else { "" };
         format!(
-            "{}: {} {}, and was last in {}; if that is intended, run the backup once with `{}`{hint}",
+            "{}: {}, and was last in {}; if that is intended, run the backup once with `{}`{hint}",
             self.code().id,
-            self.subject(),
-            self.state().0,
+            self.describe(),
             escaped(self.last.archive.as_bytes()),
             self.option(series)
         )
@@ -194,12 +213,7 @@ impl Loss {
 
     /// Returns a warning that `accepted` names only an item, and has hidden this loss.
     pub fn broad_acceptance(&self, accepted: &AcceptedLoss, series: &str) -> Finding {
-        let message = format!(
-            "{} {}, which `--accept-loss {}` hides",
-            self.subject(),
-            self.state().0,
-            shell_quoted(&accepted.item)
-        );
+        let message = format!("{}, which `--accept-loss {}` hides", self.describe(), shell_quoted(&accepted.item));
         let fix = format!("Check that this loss is intended, and replace the option with `{}`.", self.option(series));
         Finding { fix: Some(fix), ..Finding::new(&code::LOSS_BROAD_ACCEPTANCE, Location::whole(), message) }
     }

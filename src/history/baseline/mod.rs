@@ -4,19 +4,23 @@
 //! lost item until it returns or the user accepts the loss.
 
 mod acceptance;
+mod accepted_losses;
 mod ancestry;
 mod comparison;
+mod keys;
 mod loss;
 mod moves;
 mod omissions;
 mod packing;
 mod protection;
+mod refills;
 mod returns;
 mod sealing;
+mod severity;
 mod stored_items;
 mod tracked;
 
 pub use acceptance::{AcceptedLoss, ItemChoices};
 pub use comparison::Baseline;
 pub use loss::{Loss, Sighting};
-pub(crate) use returns::Completeness;
+pub use severity::LossCause;

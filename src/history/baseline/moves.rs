@@ -123,7 +123,7 @@ impl<'a> Moves<'a> {
         let found = match gone.item.kind {
             ItemKind::Database | ItemKind::Table if self.census.items.contains_key(name) && !name.is_empty() => None,
             ItemKind::Database | ItemKind::Table => self.find_successor(name, gone),
-            ItemKind::File => None,
+            ItemKind::File => self.has_key_moved(name, &gone.item).then_some(Move::Certain),
             ItemKind::Unread => self.find_unread(name, &gone.item),
             _ => self.find_files(name, &gone.item),
         };
@@ -133,6 +133,18 @@ impl<'a> Moves<'a> {
     /// Returns the new name of an item that [`Self::find`] has found.
     pub(super) fn new_name(&self, name: &str) -> Option<&'a str> {
         self.moved.get(name).copied()
+    }
+
+    /// Whether a key is in the new place of a directory around it.
+    fn has_key_moved(&self, name: &str, old: &Item) -> bool {
+        let is_same_key = |(other, item): (&String, &Item)| {
+            item.is_key
+                && item.bytes == old.bytes
+                && base_name_str(other) == base_name_str(name)
+                && self.previous(other).is_none()
+        };
+        let mut places = ancestors(name).filter_map(|parent| self.moved.get(parent));
+        old.is_key && places.any(|place| inside(&self.census.items, place).any(is_same_key))
     }
 
     /// Only its exact size identifies a member that veritar cannot read.

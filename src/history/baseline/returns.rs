@@ -14,28 +14,18 @@ use serde::{Deserialize, Serialize};
 use super::acceptance::ItemChoices;
 use super::comparison::Baseline;
 use super::loss::{Loss, Sighting};
+use super::severity::LossCause;
 use super::tracked::Tracked;
 use crate::census::{Census, Item, ItemKind, inside};
 use crate::size::is_nearly_all;
 
-/// A loss that is no longer reported, although its data has not returned.
+/// A loss whose name other data has taken. It is only reported if its files were scrambled.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(default)]
 pub(super) struct SupersededLoss {
     pub(super) loss: Loss,
     /// The item in the last backup that had it.
-    item: Item,
-}
-
-/// Whether a backup has all files of its source, in a job that only seems to be incremental.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(crate) enum Completeness {
-    /// Nothing suggests that the job is incremental.
-    Assumed,
-    /// The backup may be an increment.
-    Doubtful,
-    /// The backup has the files of the last full one.
-    Proved,
+    pub(super) item: Item,
 }
 
 impl Baseline {
@@ -62,28 +52,11 @@ impl Baseline {
         superseded.sort_by_key(|SupersededLoss { loss, .. }| (Reverse(loss.bytes), loss.last.sequence));
         let mut exempt = BTreeSet::new();
         for SupersededLoss { loss, .. } in &mut superseded {
-            if loss.is_always_protected() && !exempt.insert(loss.name.clone()) {
+            if loss.is_always_protected() && !loss.is_reported && !exempt.insert(loss.name.clone()) {
                 (loss.is_severe, loss.is_named) = (false, false);
             }
         }
         self.superseded = superseded;
-    }
-
-    /// Forgets the superseded losses that are only the coming and going of files in increments.
-    pub(super) fn allow_for_increments(&mut self, completeness: Completeness, previous: &Sighting) {
-        let last_full = self.last_complete.take();
-        let first_forgotten = match completeness {
-            Completeness::Assumed => None,
-            Completeness::Doubtful => {
-                self.last_complete = last_full.or(Some(previous.sequence));
-                self.last_complete.map(|sequence| sequence.saturating_add(1))
-            }
-            Completeness::Proved => last_full,
-        };
-        if let Some(first) = first_forgotten {
-            self.superseded
-                .retain(|SupersededLoss { loss, .. }| loss.last.sequence < first || loss.has_emptied_database());
-        }
     }
 
     /// Returns what the tracking of a lost item would overlook in this backup: the loss itself if it ends without a
@@ -98,15 +71,25 @@ impl Baseline {
             return (!has_returned).then_some(SupersededLoss { loss: unreported, item: tracked.item });
         }
 
+        let of_newcomer = |newcomer: Tracked, loss: Loss| {
+            let (Item { count, bytes, .. }, since) = (newcomer.item, Some(self.latest().time));
+            let loss = Loss { count, bytes, last: previous.clone(), since, is_protected: true, ..loss };
+            SupersededLoss { loss, item: newcomer.item }
+        };
+        if let Some(newcomer) = now.and_then(|now| tracked.scrambled_newcomer(now)) {
+            let cause = Some(LossCause::Scrambled);
+            return Some(of_newcomer(
+                newcomer,
+                Loss { cause, is_severe: true, is_reported: true, is_accepted: false, ..unreported },
+            ));
+        }
+
         let newcomer = tracked.newcomer()?;
         let is_lost = match now {
             Some(now) => newcomer.has_collapsed(now, is_size_known),
             None => census.proves_absence(&loss.name, &newcomer.item, tracked.key()),
         };
-        let Item { count, bytes, .. } = newcomer.item;
-        let since = Some(self.latest().time);
-        let loss = Loss { count, bytes, last: previous.clone(), since, is_protected: true, ..unreported };
-        is_lost.then_some(SupersededLoss { loss, item: newcomer.item })
+        is_lost.then(|| of_newcomer(newcomer, unreported))
     }
 
     /// Returns the loss of a directory that was emptied and partly refilled between two backups. It is not reported,
@@ -152,7 +135,10 @@ impl Baseline {
 }
 
 fn has_as_much(before: &Item, now: &Item) -> bool {
-    before.kind == now.kind && is_nearly_all(now.amount(), before.amount()) && is_nearly_all(now.bytes, before.bytes)
+    before.kind == now.kind
+        && is_nearly_all(now.amount(), before.amount())
+        && is_nearly_all(now.bytes, before.bytes)
+        && is_nearly_all(now.readable_files(), before.readable_files())
 }
 
 fn has_same_files(before: &Item, now: &Item) -> bool {

@@ -7,7 +7,9 @@ use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
 use super::loss::Sighting;
-use crate::census::{Item, ItemKey, ItemKind, LOST_FACTOR, Naming, Rank};
+use super::refills::LargestRefill;
+use super::severity::{LossCause, is_substantial};
+use crate::census::{Item, ItemKey, ItemKind, LOST_FACTOR, Naming, Rank, Sketch, is_zero};
 
 /// An item is expected once it had data in this many backups in a row.
 const MIN_STREAK: u64 = 3;
@@ -45,7 +47,15 @@ pub(super) struct Tracked {
     pub(super) streak: u64,
     /// How often it has returned.
     #[serde(skip_serializing_if = "is_zero")]
-    refills: u64,
+    pub(super) refills: u64,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub(super) largest_refill: Option<LargestRefill>,
+    /// Whether it has ever halved in normal use, so that it may also be emptied.
+    #[serde(rename = "halved", skip_serializing_if = "std::ops::Not::not")]
+    pub(super) has_halved: bool,
+    /// The files that did not look encrypted in the last full backup, if there were enough to watch.
+    #[serde(skip_serializing_if = "is_zero")]
+    pub(super) readable: u64,
     /// Whether its files have stayed the same from the backup before that.
     #[serde(rename = "lasting", skip_serializing_if = "std::ops::Not::not")]
     has_lasting_files: bool,
@@ -68,6 +78,15 @@ pub(super) struct Absence {
     /// Whether the item was expected.
     #[serde(rename = "loss")]
     pub(super) is_loss: bool,
+    /// Present if the loss of a directory or table is severe.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub(super) cause: Option<LossCause>,
+    /// Whether the product has removed the item itself, as in an upgrade.
+    #[serde(rename = "routine", skip_serializing_if = "std::ops::Not::not")]
+    pub(super) is_routine: bool,
+    /// Whether the data in `left` has been counted as a refill.
+    #[serde(rename = "refilled", skip_serializing_if = "std::ops::Not::not")]
+    pub(super) is_refilled: bool,
     /// Whether a small or empty rest is left.
     #[serde(rename = "rest")]
     pub(super) has_rest: bool,
@@ -83,6 +102,12 @@ pub(super) struct Absence {
     /// The data that the latest backup has in its place.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub(super) left: Option<Item>,
+    /// The files in `left` that do not look encrypted, if they were counted and are enough to watch.
+    #[serde(skip_serializing_if = "is_zero")]
+    pub(super) readable: u64,
+    /// A summary of the names in the last data that was in its place.
+    #[serde(skip_serializing_if = "Sketch::is_empty")]
+    pub(super) last_names: Sketch,
     /// Whether it began with a narrower scope that does not explain it.
     #[serde(rename = "in_scope", skip_serializing_if = "std::ops::Not::not")]
     pub(super) is_in_scope: bool,
@@ -91,10 +116,6 @@ pub(super) struct Absence {
 /// Whether `now` counts as an [`Absence::remainder`].
 pub(super) fn is_remainder(now: &Item) -> bool {
     now.naming == Naming::Path && now.kind == ItemKind::Directory && now.amount() > MAX_MARKER_FILES && now.bytes > 0
-}
-
-pub(super) fn is_zero(number: &u64) -> bool {
-    *number == 0
 }
 
 impl Tracked {
@@ -107,17 +128,42 @@ impl Tracked {
         if let Some(absence) = self.absence.take() {
             // A cache is refilled with other files. If the same ones return, their disk was not mounted.
             let was_outage = item.kind != ItemKind::Table && self.item.names.resembles(item.names);
-            self.refills = if was_outage { 0 } else { self.refills.saturating_add(1) };
+            if was_outage {
+                (self.refills, self.largest_refill) = (0, None);
+            } else if !absence.is_refilled {
+                self.refills = self.refills.saturating_add(1);
+            }
+            // A table that was emptied by mistake and then restored looks like one that was refilled.
+            let may_be_restored = item.kind == ItemKind::Table && absence.is_loss && !absence.has_rest;
+            self.has_halved |= !was_outage && !may_be_restored && is_substantial(&self.item);
             // An item that was expected stays so.
             self.streak = if absence.is_loss { MIN_STREAK - 1 } else { 0 };
+        } else if is_substantial(&self.item) && item.count.is_some() {
+            self.has_halved |= item.amount().saturating_mul(2) <= self.item.amount();
+        }
+        if self.refills > 0 {
+            self.add_refill(&item);
         }
         self.has_lasting_files = self.item.fingerprint.is_found_in(item.fingerprint);
         let is_comparable = self.streak > 0 && self.item.count.is_some() == item.count.is_some();
         self.before = Some(self.item.amount()).filter(|before| is_comparable && *before < item.amount());
-        self.item = Item { bytes: if is_size_known { item.bytes } else { item.bytes.max(self.item.bytes) }, ..item };
+        if is_size_known {
+            self.item = item;
+            self.readable = Self::watched_readable_files(&item);
+        } else {
+            self.item = Item { bytes: item.bytes.max(self.item.bytes), scrambled: self.item.scrambled, ..item };
+        }
         (self.rank, self.name_hash) = (key.rank, key.name_hash);
         self.streak = self.streak.saturating_add(1);
         self.last = None;
+    }
+
+    /// Returns what is remembered of an emptied item once its loss is accepted, so that it may be emptied again.
+    pub(super) fn after_acceptance(&self, previous: &Sighting, now: Timestamp) -> Self {
+        let since = self.absence.as_ref().map_or(now, |absence| absence.since);
+        let absence = Absence { since, is_named: self.item.naming == Naming::Path, ..Absence::default() };
+        let last = self.last.as_ref().unwrap_or(previous).clone();
+        Self { has_halved: true, last: Some(last), absence: Some(Box::new(absence)), ..self.clone() }
     }
 
     /// Returns the item that is left once its loss is accepted.
@@ -128,9 +174,17 @@ impl Tracked {
 
     /// Returns the data that is in the place of a lost item, once it would be expected as an item of its own.
     pub(super) fn newcomer(&self) -> Option<Self> {
-        let absence = self.absence.as_ref().filter(|absence| absence.backups >= MIN_STREAK)?;
+        let is_watched = self.cause() != Some(LossCause::Scrambled) && !self.is_often_refilled();
+        let absence = self.absence.as_ref().filter(|absence| is_watched && absence.backups >= MIN_STREAK)?;
         let item = absence.left.filter(|left| left.amount() >= MIN_FILES && left.bytes > 0)?;
         Some(Self { item, ..Self::default() })
+    }
+
+    /// Returns the data that was in the place of a lost item, if it is scrambled in `now`.
+    pub(super) fn scrambled_newcomer(&self, now: &Item) -> Option<Self> {
+        let absence = self.absence.as_ref().filter(|_| self.cause() != Some(LossCause::Scrambled))?;
+        let newcomer = Self { item: absence.left?, readable: absence.readable, ..Self::default() };
+        newcomer.is_scrambled_in(now).then_some(newcomer)
     }
 
     /// Treats a present item as if enough backups in a row had had it. A database is expected without that.
@@ -161,7 +215,15 @@ impl Tracked {
 
     /// Whether too little is left in `now`. The smaller of the last two amounts counts, which ignores a peak.
     pub(super) fn has_collapsed(&self, now: &Item, is_size_known: bool) -> bool {
-        if self.is_lost() && !self.has_returned(now) {
+        // Ciphertext can have the names and the sizes of the files, and an increment does not show all content.
+        if self.cause() == Some(LossCause::Scrambled) {
+            return !is_size_known || !self.is_half_readable_in(now);
+        }
+        // Another kind of key can be much smaller.
+        if now.is_key {
+            return false;
+        }
+        if self.is_scrambled_in(now) || (self.is_lost() && !self.has_returned(now)) {
             return true;
         }
         if now.kind == ItemKind::Unread && now.bytes == 0 {
@@ -189,7 +251,9 @@ impl Tracked {
         let has_halved = now.amount().saturating_mul(2) <= self.item.amount();
         let is_lasting =
             self.has_lasting_files && self.last.is_none() && !self.item.is_volatile && now.period.is_none();
-        is_lasting && has_halved && self.item.fingerprint.is_absent_from(now.fingerprint)
+        // Only the files of a Git repository are not counted, and `git gc` replaces them all.
+        let is_repacked = self.item.kind == ItemKind::Directory && self.item.count.is_none();
+        is_lasting && has_halved && !is_repacked && self.item.fingerprint.is_absent_from(now.fingerprint)
     }
 
     /// Whether a named directory has other files than before, and at most half as much. An empty mount point often has
@@ -213,21 +277,37 @@ impl Tracked {
     }
 
     pub(super) fn is_volatile(&self) -> bool {
-        self.item.is_volatile || self.refills >= VOLATILE_REFILLS
+        self.item.is_volatile || self.is_often_refilled()
+    }
+
+    pub(super) fn is_often_refilled(&self) -> bool {
+        self.refills >= VOLATILE_REFILLS
+    }
+
+    /// Returns why the loss of a directory or table is severe, if it is.
+    pub(super) fn cause(&self) -> Option<LossCause> {
+        self.absence.as_ref().filter(|absence| absence.is_loss)?.cause
     }
 
     pub(super) fn is_severe(&self) -> bool {
-        self.item.kind == ItemKind::Database && !self.item.is_minor
+        (self.item.kind == ItemKind::Database && !self.item.is_minor) || self.cause().is_some()
     }
 
     /// Whether the item should be in the next backup, if the series has had this many `backups`.
     pub(super) fn is_expected(&self, backups: u64, is_watched: bool) -> bool {
         let is_too_small = self.item.kind == ItemKind::Directory && self.item.amount() < MIN_FILES;
         let was_named = self.item.naming == Naming::Path && self.streak >= MIN_NAMED_STREAK;
-        let is_data = was_named || !(self.is_volatile() || is_too_small || self.item.kind == ItemKind::File);
+        let is_ordinary_file = self.item.kind == ItemKind::File && !self.item.is_key;
+        let is_data = was_named || !(self.is_volatile() || is_too_small || is_ordinary_file);
         // A directory may be on a disk that is only attached now and then.
         let is_named_directory = self.item.naming == Naming::Path && self.item.kind == ItemKind::Directory;
-        self.is_severe() || is_watched || is_named_directory || (self.streak >= MIN_STREAK.min(backups) && is_data)
+        // A key cannot be made again, however young it is.
+        let is_key = self.item.is_key && is_data;
+        self.is_severe()
+            || is_watched
+            || is_named_directory
+            || is_key
+            || (self.streak >= MIN_STREAK.min(backups) && is_data)
     }
 
     /// Whether the item is absent, although the user still names its path.
@@ -254,6 +334,7 @@ impl Tracked {
     pub(super) fn is_only_thinned(&self) -> bool {
         matches!(self.item.kind, ItemKind::Directory | ItemKind::Archive)
             && self.absence.as_ref().is_some_and(|absence| absence.has_rest)
+            && self.cause().is_none()
     }
 
     /// Whether the item has been absent for so long that no warning is due.

@@ -1,5 +1,7 @@
 //! Takes the census of one dump or database.
 
+use std::collections::BTreeSet;
+
 use veritar_core::TableSizes;
 
 use super::gaps::ItemClass;
@@ -9,6 +11,7 @@ use super::place::joined;
 use super::roles::is_volatile_table;
 use super::selection::Selections;
 use super::sketch::short_hash;
+use super::taker::MAX_EMPTY_ITEMS;
 
 /// An SQLite file below this size may be unimportant.
 const SMALL_FILE_BYTES: u64 = 1 << 20;
@@ -31,6 +34,7 @@ impl DatabaseSize<'_> {
         let empty = Item { kind: ItemKind::Database, count: Some(0), ..Item::default() };
         let mut whole = Item { is_minor: self.is_live_file && self.bytes < SMALL_FILE_BYTES, ..empty };
         let mut volatile_bytes = 0_u64;
+        let mut empty_tables = BTreeSet::new();
 
         // MySQL keeps its own tables in the database `mysql`.
         for table in self.tables.listed.iter().filter(|table| table.database != "mysql") {
@@ -40,6 +44,8 @@ impl DatabaseSize<'_> {
                 Item { kind: ItemKind::Table, count: table.rows, bytes: table.bytes, is_volatile, ..Item::default() };
             if item.amount() > 0 && !name.is_empty() {
                 items.add(&joined(&database, &name), item);
+            } else if table.rows == Some(0) && !is_volatile && empty_tables.len() < MAX_EMPTY_ITEMS {
+                empty_tables.insert(joined(&database, &name));
             }
             if is_volatile {
                 volatile_bytes = volatile_bytes.saturating_add(table.bytes);
@@ -59,6 +65,6 @@ impl DatabaseSize<'_> {
                 items.add_unknown_gap(ItemClass::Databases, "");
             }
         }
-        (items.into_census(), volatile_bytes)
+        (Census { empty: empty_tables, ..items.into_census() }, volatile_bytes)
     }
 }

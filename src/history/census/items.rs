@@ -3,7 +3,7 @@
 //! The doc comments of the types that derive `JsonSchema` become the descriptions in the published schemas.
 
 use std::borrow::Cow;
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::ops::Not;
 
 use schemars::JsonSchema;
@@ -34,6 +34,15 @@ pub struct Census {
     /// The tables of a swarm and the repositories of DTR, as far as they could be read.
     #[serde(skip_serializing_if = "BTreeMap::is_empty")]
     pub objects: BTreeMap<String, Item>,
+    /// The private keys, if `veritar backup` has taken the census and has seen all of them.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub(crate) keys: Option<BTreeMap<String, Item>>,
+    /// The tables without rows, and the innermost directories without files.
+    #[serde(skip_serializing_if = "BTreeSet::is_empty")]
+    pub(crate) empty: BTreeSet<String>,
+    /// Whether the scrambled files of each directory were counted.
+    #[serde(rename = "scrambled", skip_serializing_if = "Not::not")]
+    pub(crate) counts_scrambled: bool,
     /// The items that were left out, by their class and the path of their parent.
     #[serde(skip_serializing_if = "BTreeMap::is_empty")]
     pub(crate) gaps: BTreeMap<ItemClass, BTreeMap<String, Gap>>,
@@ -66,11 +75,10 @@ pub struct Census {
 impl Census {
     pub(crate) const VERSION: u32 = 1;
 
-    /// Returns the census with its years, months and objects among the items. They are stored apart, because earlier
-    /// releases would report each period that is rotated away, and each object that they do not count themselves.
+    /// Returns the census with its years, months, objects and keys among the items.
     pub(crate) fn with_all_items(&self) -> Cow<'_, Self> {
         let mut census = Cow::Borrowed(self);
-        for (name, item) in self.periods.iter().chain(&self.objects) {
+        for (name, item) in self.periods.iter().chain(&self.objects).chain(self.keys.iter().flatten()) {
             census.to_mut().items.entry(name.clone()).or_insert(*item);
         }
         census
@@ -82,8 +90,29 @@ impl Census {
     }
 
     /// Returns the paths of all items, including those that are stored apart.
-    pub fn names(&self) -> impl Iterator<Item = &String> {
+    pub fn names(&self) -> impl Iterator<Item = &String> + Clone {
         self.items.keys().chain(self.periods.keys()).chain(self.objects.keys())
+    }
+
+    /// Whether the directory or table `name` is in the backup, but has no files or rows.
+    pub(crate) fn has_emptied(&self, name: &str) -> bool {
+        let inner = format!("{name}/");
+        let has_empty_directory = self.empty.range(inner.clone()..).next().is_some_and(|path| path.starts_with(&inner));
+        let has_data = self.items.get(name).is_some_and(|item| item.amount() > 0);
+        !has_data && (self.empty.contains(name) || has_empty_directory)
+    }
+
+    /// Leaves out what a product manages itself. Its rules say which keys it needs, and it empties its own directories.
+    pub fn leave_to_product(&mut self) {
+        self.keys = None;
+        self.empty.clear();
+    }
+
+    /// Says that the keys of etcd in this census of a database are those that are not deleted.
+    pub fn mark_as_recounted(&mut self) {
+        for table in self.items.values_mut().filter(|item| item.kind == ItemKind::Table) {
+            table.is_recounted = true;
+        }
     }
 
     /// Whether the item `name` is a year or month, and no older one is among the items.
@@ -136,6 +165,9 @@ impl Census {
 
     /// Whether an item that the census lacks is known not to be in the backup.
     pub(crate) fn proves_absence(&self, name: &str, item: &Item, key: ItemKey) -> bool {
+        if item.is_key {
+            return self.keys.is_some() && !self.is_incremental;
+        }
         if item.kind != ItemKind::File && self.is_unreadable(name) {
             return true;
         }
@@ -196,6 +228,16 @@ pub struct Item {
     pub count: Option<u64>,
     /// The size. Like the count of a directory, it leaves out volatile content.
     pub bytes: u64,
+    /// The files of a directory that look encrypted.
+    #[serde(skip_serializing_if = "is_zero")]
+    pub(crate) scrambled: u64,
+    /// Whether a file has a private key.
+    #[serde(rename = "key", skip_serializing_if = "Not::not")]
+    pub(crate) is_key: bool,
+    /// Whether the count leaves out rows that versions before 0.2.0 counted: the old revisions in etcd, and the
+    /// objects of MSR in a swarm.
+    #[serde(rename = "recounted", skip_serializing_if = "Not::not")]
+    pub(crate) is_recounted: bool,
     /// Whether the name suggests a cache, logs, sessions or a queue.
     #[serde(rename = "volatile", skip_serializing_if = "Not::not")]
     pub is_volatile: bool,
@@ -226,7 +268,16 @@ pub struct Item {
     pub object: Option<ObjectKind>,
 }
 
+#[expect(clippy::trivially_copy_pass_by_ref, reason = "serde passes a reference")]
+pub(crate) fn is_zero(number: &u64) -> bool {
+    *number == 0
+}
+
 impl Item {
+    /// Returns the files of a directory that do not look encrypted.
+    pub(crate) fn readable_files(&self) -> u64 {
+        self.count.unwrap_or_default().saturating_sub(self.scrambled)
+    }
     /// Returns the count or, if there is none, the size.
     pub fn amount(&self) -> u64 {
         self.count.unwrap_or(self.bytes)
@@ -241,6 +292,7 @@ impl Item {
     pub(super) fn add(&mut self, more: &Self) {
         self.count = self.count.zip(more.count).map(|(count, more)| count.saturating_add(more));
         self.bytes = self.bytes.saturating_add(more.bytes);
+        self.scrambled = self.scrambled.saturating_add(more.scrambled);
         self.names.merge(more.names);
         self.fingerprint.merge(more.fingerprint);
     }
@@ -290,7 +342,7 @@ pub enum ItemKind {
     Archive,
     /// A table with all its partitions.
     Table,
-    /// A single file that the user has named.
+    /// A single file that the user has named, or a private key.
     File,
     /// A member that may be a database or an archive, but was skipped, could not be decrypted, or is unchanged.
     #[serde(other)]

@@ -11,6 +11,7 @@ mod paths;
 mod period;
 mod profile;
 mod roles;
+mod scrambled;
 mod selection;
 mod sketch;
 mod summary;
@@ -20,7 +21,7 @@ mod top_directory;
 pub use database::DatabaseSize;
 pub(crate) use gaps::ItemKey;
 pub use items::{Census, Item, ItemKind, Unreadable};
-pub(crate) use items::{LOST_FACTOR, Naming, Rank};
+pub(crate) use items::{LOST_FACTOR, Naming, Rank, is_zero};
 pub(crate) use names::{is_archive_name, stable_file_name, stable_name};
 pub(crate) use objects::repository_name;
 pub use objects::{ObjectKind, SwarmCounts, TagCounts};
@@ -31,6 +32,7 @@ pub use profile::{
     EssentialFile, Essentials, FileVersion, HashedPath, Overlap, Profile, ProfileDirectory, ProfileLink, ProfileTaker,
     Sample, SampledFile,
 };
-pub(crate) use sketch::{long_hash, short_hash};
+pub use scrambled::{SCRAMBLED_TEST_BYTES, is_scrambled};
+pub(crate) use sketch::{Sketch, long_hash, short_hash};
 pub use taker::CensusTaker;
 pub use top_directory::{SharedDirectory, TopDirectory};

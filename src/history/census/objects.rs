@@ -10,11 +10,11 @@ use std::collections::BTreeMap;
 
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
-use veritar_core::{base_name_str, name_words};
+use veritar_core::{base_name_str, name_words, parent_path_str};
 
 use super::gaps::{Gap, ItemClass};
 use super::items::{Census, Item, ItemKind};
-use super::paths::ancestors;
+use super::paths::{ancestors, inside};
 use super::place::joined;
 
 const SWARM: &str = "swarm";
@@ -75,6 +75,8 @@ pub struct SwarmCounts {
     pub configs: u64,
     /// Its networks.
     pub networks: u64,
+    /// Whether the swarm also has objects of MSR, which are not counted.
+    pub has_msr: bool,
 }
 
 /// Counts the tags of each repository, in bounded memory.
@@ -114,8 +116,15 @@ impl Census {
             ("configs", ObjectKind::Configs, counts.configs),
             ("networks", ObjectKind::Networks, counts.networks),
         ] {
-            self.objects.insert(joined(SWARM, name), kind.table(Some(count)));
+            self.objects.insert(joined(SWARM, name), Item { is_recounted: counts.has_msr, ..kind.table(Some(count)) });
         }
+    }
+
+    /// Whether the swarm with the table `name` has no services, secrets or configs.
+    pub(crate) fn has_swarm_without_workload(&self, name: &str) -> bool {
+        let tables = inside(&self.items, parent_path_str(name)).map(|(_, item)| item);
+        let mut workload = tables.filter(|item| item.object.is_some_and(|kind| kind != ObjectKind::Networks));
+        workload.all(|table| table.amount() == 0)
     }
 
     /// Adds a table for each repository. `tags` must have all tags of the registry.

@@ -131,6 +131,10 @@ impl Place {
 }
 
 impl Level {
+    /// Whether the user has named this directory itself.
+    pub(super) fn is_named(self) -> bool {
+        self.named_end == self.path_end
+    }
     pub(super) fn is_volatile(self) -> bool {
         self.role == Some(Role::Volatile)
     }

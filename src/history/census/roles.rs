@@ -23,6 +23,13 @@ pub(super) fn of_directory(name: &str) -> Option<Role> {
     }
 }
 
+/// Whether the directory at `path` is emptied in normal use, although its files count for the directories around it.
+/// `git gc` moves the references of a repository into one file, and mail programs purge junk.
+pub(super) fn is_purged(path: &str) -> bool {
+    let is_references = path.split_once(".git/").is_some_and(|(_, inner)| inner.split('/').next() == Some("refs"));
+    is_references || path.split('/').any(|name| matches!(name, ".Junk" | ".Spam" | ".spam"))
+}
+
 /// Tables are named like `django_session` as well as `cache_render`.
 pub(super) fn is_volatile_table(name: &str) -> bool {
     let name = name.rsplit('.').next().unwrap_or(name).to_ascii_lowercase();

@@ -100,6 +100,7 @@ impl TopDirectory {
             self.rename(&mut census.items);
             self.rename(&mut census.periods);
             self.rename(&mut census.objects);
+            census.empty = census.empty.iter().map(|name| self.stable_name(name)).collect();
             for gaps in census.gaps.values_mut() {
                 self.rename(gaps);
             }

@@ -17,6 +17,7 @@ use super::{ChainPosition, Database, Overall, RegistryBlobs, RunFinding, SeriesJ
 use crate::backup_time::BackupTime;
 use crate::baseline::Baseline;
 use crate::facts::Facts;
+use crate::trend::Shrinkage;
 
 /// One archive. If it could not be read, only `source`, `verdict` and `error` are meaningful.
 #[derive(Debug, Clone, Default, PartialEq, Serialize, Deserialize, JsonSchema)]
@@ -456,9 +457,12 @@ pub struct ReceiptSummary {
     /// The usual size of the content in this series. Only present if this backup has less than half of that size.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub shrank_from: Option<u64>,
-    /// The size that was compared with `shrank_from`.
+    /// The details of that shrinkage.
     #[serde(skip)]
-    pub shrank_to: Option<u64>,
+    pub shrinkage: Option<Box<Shrinkage>>,
+    /// The same for the keys in UCP's etcd.
+    #[serde(skip)]
+    pub key_shrinkage: Option<Box<Shrinkage>>,
     /// The time of the last shrinkage that the user has accepted for the backup (RFC 3339).
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(with = "Option<String>")]
@@ -466,9 +470,18 @@ pub struct ReceiptSummary {
     /// Whether the user has let the backup pass although it missed the `min-size-ratio` of its rules.
     #[serde(rename = "accepted_size_ratio", default, skip_serializing_if = "std::ops::Not::not")]
     pub has_accepted_size_ratio: bool,
-    /// Whether its files suggest an increment, although its command does not.
+    /// The usual time between the backups of its job.
     #[serde(skip)]
-    pub looks_incremental: bool,
+    pub interval: Option<jiff::SignedDuration>,
+    /// The name of a later archive of its job of which only the receipt is left.
+    #[serde(skip)]
+    pub vanished_successor: Option<Box<str>>,
+    /// The time of a later run of its job that has failed, and has left only a report.
+    #[serde(skip)]
+    pub failed_successor: Option<Timestamp>,
+    /// Present if `backup` or `prune` has found the archive damaged.
+    #[serde(skip)]
+    pub damage: Option<Box<super::KnownDamage>>,
     /// The losses that `veritar backup` has found.
     #[serde(skip)]
     pub baseline: Option<Box<Baseline>>,

@@ -9,12 +9,12 @@ use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 use veritar_core::{PrintedCommand, escaped_message, shell_quoted};
 
-use super::{ChainPosition, Receipt};
+use super::{ArchiveRecord, ChainPosition, LevelBasis, Receipt};
 
 /// The decisions of `series --expire` and `series --full`. Each archive is listed with its creation time, which
 /// distinguishes it from a later one with the same name.
 ///
-/// Unknown fields are ignored, because these decisions only permit deletions.
+/// Unknown fields are ignored, because no archive depends on this file for its protection.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(default)]
 pub struct ArchiveDecisions {
@@ -22,6 +22,35 @@ pub struct ArchiveDecisions {
     pub expired: BTreeMap<String, Timestamp>,
     /// The archives that the user has confirmed to be full backups.
     pub full: BTreeMap<String, Timestamp>,
+    /// The archives that `backup` or `prune` has found to differ from the digests in their receipts.
+    #[serde(skip_serializing_if = "BTreeMap::is_empty")]
+    pub damaged: BTreeMap<String, KnownDamage>,
+}
+
+/// Identifies a damaged file. The record lapses when the file changes.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
+pub struct KnownDamage {
+    /// The size of the file.
+    pub bytes: u64,
+    /// Its modification time.
+    pub modified: Option<Timestamp>,
+    /// When the damage was found.
+    pub found: Timestamp,
+}
+
+impl KnownDamage {
+    /// Whether a file with this size and time is still the damaged one.
+    pub fn applies_to(&self, bytes: u64, modified: Option<Timestamp>) -> bool {
+        self.bytes == bytes && self.modified == modified
+    }
+
+    /// Whether `record` is a stored result about this file from before the damage was found.
+    pub fn outdates(&self, record: &ArchiveRecord) -> bool {
+        // A record has its times in whole seconds.
+        let seconds = |time: Option<Timestamp>| time.map(Timestamp::as_second);
+        let is_older = seconds(record.verified).is_some_and(|verified| verified < self.found.as_second());
+        is_older && self.bytes == record.bytes && seconds(self.modified) == seconds(record.modified)
+    }
 }
 
 impl ArchiveDecisions {
@@ -49,7 +78,7 @@ impl ArchiveDecisions {
         if !self.is_full(receipt) {
             return;
         }
-        receipt.add_fact(Receipt::CONFIRMED_FACT, "full".to_owned());
+        receipt.level = Some(LevelBasis::Stated);
         receipt.possible_chain = None;
         receipt.facts.remove(Receipt::RETENTION_FACT);
         receipt.forget_advice("--full", &receipt.archive.clone());

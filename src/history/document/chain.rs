@@ -38,22 +38,32 @@ pub struct ChainPosition {
     /// If the increment is an inner archive, the modification time of that member in seconds since 1970.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub inner_increment: Option<i64>,
-    /// The first archive whose files have suggested that the job is incremental. Nothing is deleted until the user has
-    /// settled that.
+    /// The first archive whose files have suggested to a version before 0.2.0 that the job is incremental. Only a
+    /// backup with a stated level replaces the archives up to this one.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub doubted: Option<String>,
 }
 
-impl Receipt {
-    /// The name of the [fact](Self::facts) which says that the user has confirmed the backup, or its command, as full.
-    pub const CONFIRMED_FACT: &str = "confirmed";
+/// The evidence for the level of a backup.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[serde(rename_all = "lowercase")]
+pub enum LevelBasis {
+    /// The user has stated the level.
+    Stated,
+    /// The command or the content proves it.
+    Proved,
+    /// The backup may be an increment. It is checked like a full backup, but replaces no other archive.
+    #[serde(other)]
+    Unknown,
+}
 
+impl Receipt {
     /// The name of the [fact](Self::facts) which says that a read error has kept the run from the earlier receipts.
     pub const NOT_COMPARED_FACT: &str = "not-compared";
 
-    /// Returns the archive that has raised a doubt about the level of this job, unless that doubt is settled.
-    pub fn doubted_archive(&self) -> Option<&String> {
-        self.possible_chain.as_ref()?.doubted.as_ref()
+    /// Whether a version before 0.2.0 has suspected that the job makes increments, and the user has not settled that.
+    pub fn has_open_doubt(&self) -> bool {
+        self.possible_chain.as_ref().is_some_and(|chain| chain.doubted.is_some())
     }
 
     /// Whether the run has seen the earlier receipts. If not, its archive replaces none.

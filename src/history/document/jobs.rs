@@ -66,7 +66,7 @@ pub struct Job {
     pub(super) database: Option<DatabaseIdentity>,
     /// Whether another job has run between two of its backups.
     #[serde(rename = "returned", skip_serializing_if = "std::ops::Not::not")]
-    has_returned: bool,
+    pub(super) has_returned: bool,
     /// The usual time between its backups, if they follow a schedule.
     #[serde(skip_serializing_if = "Option::is_none")]
     interval_seconds: Option<i64>,
@@ -294,6 +294,13 @@ fn is_newer_than(presence: PathPresence, time: Timestamp) -> bool {
 }
 
 impl Receipt {
+    /// Returns the usual time between the backups of its job. Two runs on one day may have been made by hand.
+    pub fn job_interval(&self) -> Option<SignedDuration> {
+        const HALF_A_DAY: SignedDuration = SignedDuration::from_hours(12);
+        let job = self.job.as_ref()?;
+        job.interval().filter(|interval| job.runs > 2 || *interval >= HALF_A_DAY)
+    }
+
     /// Whether both backups have a scope, and one job has made them.
     pub fn is_of_job(&self, other: &Self) -> bool {
         self.job.as_ref().zip(other.job.as_ref()).is_some_and(|(own, other)| own.id == other.id)

@@ -18,6 +18,7 @@ mod database_identity;
 mod receipt_passwords;
 mod receipt_sizes;
 mod receipt_writing;
+pub mod routine;
 mod rehearsal;
 mod policy;
 mod run_finding;
@@ -33,15 +34,17 @@ use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
 use veritar_core::decode_text;
 
+use crate::readiness::Readiness;
+
 pub use crate::database::{Database, DatabaseKind, DumpScope, Replica, is_generic_rule_set};
 pub use crate::text_or_bytes::TextOrBytes;
 pub use archive::{
     Accounts, ArchiveRecord, Compared, ContentChecks, Coverage, Finding, Inventory, LastRehearsal, Layer,
     ReceiptSummary, Rule, RunVerdict, SecretMember, SecretOptions, Secrets, Unverified, is_origin,
 };
-pub use archive_decisions::{ArchiveDecisions, KeptArchive};
+pub use archive_decisions::{ArchiveDecisions, KeptArchive, KnownDamage};
 pub use blobs::{Blob, RegistryBlobs, TaggedImage, digest_prefix};
-pub use chain::ChainPosition;
+pub use chain::{ChainPosition, LevelBasis};
 pub use database_identity::DatabaseIdentity;
 pub use jobs::{Job, Jobs, PathPresence, SeriesJob, Standing};
 pub use lineage::{FIRST_LINEAGE, LastBackup, Lineages, Succession};
@@ -60,6 +63,9 @@ pub const TOOL_NAME: &str = "veritar";
 
 /// The name of a receipt is the name of its archive followed by this suffix.
 pub const RECEIPT_SUFFIX: &str = ".manifest.json";
+
+/// The start of the name of the report on a run that ended before it had an archive.
+pub const REFUSED_PREFIX: &str = ".veritar-refused-";
 
 /// Parses a stored document. An editor may have saved it with a byte order mark or in UTF-16.
 ///
@@ -174,6 +180,16 @@ pub enum Overall {
     /// At least one archive could not be read, and none fails.
     #[default]
     Error,
+}
+
+impl From<Readiness> for Overall {
+    fn from(readiness: Readiness) -> Self {
+        match readiness {
+            Readiness::Ready => Self::Pass,
+            Readiness::Undecided => Self::Inconclusive,
+            Readiness::NotReady => Self::Fail,
+        }
+    }
 }
 
 impl Overall {

@@ -12,12 +12,15 @@ use serde::{Deserialize, Deserializer, Serialize};
 use veritar_core::code::{self, Severity};
 
 use super::{
-    ArchiveRecord, ChainPosition, Job, KeptArchive, Overall, ReceiptSummary, Report, Rule, RunFinding, Scope, Tool,
-    parse_json,
+    ArchiveRecord, ChainPosition, Job, KeptArchive, LevelBasis, Overall, ReceiptSummary, Report, Rule, RunFinding,
+    Scope, Tool, parse_json,
 };
 use crate::baseline::Baseline;
 use crate::facts::ChainLink;
 use crate::level::PathSample;
+use crate::part::PartKind;
+use crate::readiness::Readiness;
+use crate::trend::{Shrinkage, Trend};
 
 /// The receipt of a backup: the commands that ran, the result and the verification report. Times are in RFC 3339
 /// format.
@@ -55,11 +58,13 @@ pub struct Receipt {
     /// The job within the series, if the backup has a scope.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub job: Option<Job>,
+    /// The evidence that the backup is full or incremental. Receipts before version 0.2.0 have none.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub level: Option<LevelBasis>,
     /// The place of the backup in its chain, if the job is incremental.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub chain: Option<ChainPosition>,
-    /// The same, if only the files of the archives suggest that the job is incremental. An unmounted disk looks the
-    /// same, so this keeps archives but excuses no loss.
+    /// The same, if a version before 0.2.0 has guessed it from the files. This keeps archives, but excuses no loss.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub possible_chain: Option<ChainPosition>,
     /// A sample of the files, if a command has written a tar.
@@ -87,13 +92,19 @@ pub struct Receipt {
     /// The verdict on the archive, or `error` if the archive is incomplete.
     #[serde(default)]
     pub verdict: Overall,
+    /// Whether a published backup can be restored without a known loss. Receipts before version 0.2.0 do not say.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub readiness: Option<Readiness>,
     /// The size of the archive, or 0 if the archive is incomplete.
     pub bytes: u64,
     /// Size of the archive's content before compression, if the archive passed.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub content_bytes: Option<u64>,
-    /// The content sizes of the good backups before this one, oldest first. They are repeated here because
-    /// retention deletes the receipts of those backups.
+    /// How much of that is in the tables of DTR that a backup may leave out.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub temporary_bytes: Option<u64>,
+    /// The content sizes of the good backups before this one that had not shrunk, oldest first. They are repeated here
+    /// because retention deletes the receipts of those backups.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub earlier_content_bytes: Vec<u64>,
     /// The sizes without caches, logs, sessions and queues, for the last good backups up to this one.
@@ -103,7 +114,14 @@ pub struct Receipt {
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(with = "Option<String>")]
     pub shrunk_since: Option<Timestamp>,
-    /// The time of the last shrinkage that the user has accepted (RFC 3339). Earlier sizes no longer count.
+    /// The details of that shrinkage.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub low_size: Option<Shrinkage>,
+    /// The recent numbers of keys in UCP's etcd.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub etcd_keys: Option<Trend>,
+    /// The time of the last shrinkage that the user has accepted, or that has lasted long enough to become usual
+    /// (RFC 3339). Earlier sizes no longer count.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(with = "Option<String>")]
     pub accepted_shrinkage: Option<Timestamp>,
@@ -322,7 +340,7 @@ impl Receipt {
                 let facts = Some(archive.facts().into_owned());
                 let databases = std::mem::take(&mut archive.databases);
                 let ArchiveRecord { bytes, accounts, .. } = *archive;
-                let rules = archive.rules.drain(..).map(|Rule { id, .. }| Rule { id, ..Rule::default() }).collect();
+                let rules = archive.rules.drain(..).map(Rule::without_details).collect();
                 let findings =
                     archive.findings.extract_if(.., |finding| finding.code == code::RULE_SHRUNK.id).collect();
                 *archive =
@@ -330,6 +348,23 @@ impl Receipt {
             }
         }
         self
+    }
+
+    /// Returns the part of a cluster that was backed up, by its own command or by one of the user's.
+    pub fn part(&self) -> Option<PartKind> {
+        let mut rules = self.archive_report().into_iter().flat_map(|report| &report.rules);
+        PartKind::of_file_name(&self.product).or_else(|| rules.find_map(|rules| PartKind::of_product(&rules.product)))
+    }
+
+    /// Whether this run started after `other`. A refused run has no sequence number, and joined series were numbered
+    /// separately, so those are compared by time.
+    pub fn is_after(&self, other: &Self) -> bool {
+        if self.archive.is_empty() || self.family != other.family {
+            self.created > other.created
+        } else {
+            // Only a good run advances the number. A failure with the same number as a good run therefore came first.
+            self.sequence > other.sequence
+        }
     }
 
     /// Returns the fact with this name, or an empty string if it is unknown.
@@ -430,11 +465,6 @@ impl Receipt {
         }
     }
 
-    /// Whether only its files suggest that the archive is incremental.
-    pub fn looks_incremental(&self) -> bool {
-        self.possible_chain.as_ref().is_some_and(|chain| chain.is_incremental)
-    }
-
     /// Returns the place of the backup in its known or possible chain.
     pub fn any_chain(&self) -> Option<&ChainPosition> {
         self.chain.as_ref().or(self.possible_chain.as_ref())
@@ -487,10 +517,10 @@ impl Receipt {
 impl From<Receipt> for ReceiptSummary {
     fn from(receipt: Receipt) -> Self {
         let facts = receipt.origin();
-        let (shrank_to, shrank_from) = receipt.shrinkage().unzip();
+        let (shrinkage, key_shrinkage) = (receipt.shrinkage(), receipt.key_shrinkage());
         let accepted_shrinkage = receipt.accepted_shrinkage;
         let has_accepted_size_ratio = receipt.has_accepted_size_ratio();
-        let looks_incremental = receipt.looks_incremental();
+        let interval = receipt.job_interval();
         let has_unchecked_writer = receipt.has_unchecked_writer();
         let data_findings = receipt.data_findings();
         let Receipt { product, family, sequence, created, bytes, baseline, job, chain, .. } = receipt;
@@ -504,11 +534,15 @@ impl From<Receipt> for ReceiptSummary {
             bytes,
             facts,
             ended: false,
-            shrank_from,
-            shrank_to,
+            shrank_from: shrinkage.map(|shrinkage| shrinkage.usual),
+            shrinkage: shrinkage.map(Box::new),
+            key_shrinkage: key_shrinkage.map(Box::new),
             accepted_shrinkage,
             has_accepted_size_ratio,
-            looks_incremental,
+            interval,
+            vanished_successor: None,
+            failed_successor: None,
+            damage: None,
             baseline: baseline.map(Box::new),
             job: None,
             job_run: job.map(|job| (job.id, job.runs)),
@@ -516,6 +550,14 @@ impl From<Receipt> for ReceiptSummary {
             data_findings,
             has_unchecked_writer,
         }
+    }
+}
+
+impl Rule {
+    /// Keeps what identifies the product and its version.
+    fn without_details(mut self) -> Self {
+        self.captures.retain(|name, _| matches!(name.as_str(), "version" | "engine"));
+        Self { id: self.id, product: self.product, captures: self.captures, ..Self::default() }
     }
 }
 

@@ -8,9 +8,12 @@ use jiff::Timestamp;
 use veritar_core::escaped;
 use veritar_io::ObjectLock;
 
+use super::receipt_sizes::Excuses;
+use super::routine::{is_routine_loss, is_upgrade};
 use super::{LockInfo, Receipt, RunFinding, VerifiedBytes};
-use crate::baseline::{AcceptedLoss, Baseline, Completeness, ItemChoices, Loss, Sighting};
+use crate::baseline::{AcceptedLoss, Baseline, ItemChoices, Loss, Sighting};
 use crate::census::Census;
+use crate::part::PartKind;
 
 /// The maximum size of a receipt. It is enough for the loss of every item of a census.
 pub const MAX_RECEIPT_BYTES: u64 = 64 << 20;
@@ -51,16 +54,24 @@ impl Receipt {
     }
 
     /// Compares the `census` of the archive with the `baseline` of the earlier backups, and warns about each loss, and
-    /// about a much smaller size.
+    /// about a much smaller size. `previous` is the last good backup of the job.
     pub fn compare(
         &mut self,
         mut baseline: Baseline,
+        previous: Option<&Self>,
         census: Option<&Census>,
         is_encrypted: bool,
         choices: &ItemChoices,
     ) {
-        self.check_size(choices, self.accepted_bytes(&baseline, census, choices));
+        let accepted_bytes = self.accepted_bytes(&baseline, census, choices);
+        self.follow_trends(&Excuses { choices, accepted_bytes, has_new_layout: self.has_new_layout(previous) });
+
         let displaced = self.add_to_baseline(&mut baseline, census, is_encrypted, choices);
+        if let Some(part) = self.part() {
+            let is_upgrade = self.is_upgrade_of(previous);
+            baseline.mark_routine(|loss| is_routine_loss(part, loss, is_upgrade));
+        }
+        baseline.mark_accepted(&choices.silenced);
         let is_silenced = |loss: &Loss| {
             choices.silenced.iter().any(|accepted| accepted.is_exact() && baseline.covers(accepted, loss))
         };
@@ -98,6 +109,22 @@ impl Receipt {
         self.baseline = Some(baseline);
     }
 
+    /// Like [`Self::compare`], if `error` has kept the run from reading the baseline.
+    pub fn compare_only_size(&mut self, previous: Option<&Self>, choices: &ItemChoices, error: String) {
+        self.follow_trends(&Excuses { choices, accepted_bytes: 0, has_new_layout: self.has_new_layout(previous) });
+        self.add_fact(Self::NOT_COMPARED_FACT, error);
+    }
+
+    fn is_upgrade_of(&self, previous: Option<&Self>) -> bool {
+        let reports = previous.and_then(Self::archive_report).zip(self.archive_report());
+        reports.is_some_and(|(earlier, own)| is_upgrade(earlier, own))
+    }
+
+    /// An upgrade does not excuse a smaller registry, whose data stays the same.
+    fn has_new_layout(&self, previous: Option<&Self>) -> bool {
+        self.part() == Some(PartKind::Ucp) && self.is_upgrade_of(previous)
+    }
+
     /// Returns the size of the lost items that the user accepts, if this backup has shrunk.
     fn accepted_bytes(&self, baseline: &Baseline, census: Option<&Census>, choices: &ItemChoices) -> u64 {
         let exactly_silenced = choices.silenced.iter().filter(|accepted| accepted.is_exact());
@@ -127,13 +154,8 @@ impl Receipt {
         }
         let Some(census) = census else { return Vec::new() };
 
-        let completeness = match &self.possible_chain {
-            None => Completeness::Assumed,
-            Some(chain) if chain.is_incremental => Completeness::Doubtful,
-            Some(_) => Completeness::Proved,
-        };
         let backup = Sighting { archive: self.archive.clone(), sequence: self.sequence, time: self.created };
-        let displaced = baseline.add_with(census, backup, choices, completeness);
+        let displaced = baseline.add(census, backup, choices);
         if let Some(job) = self.job.as_ref().filter(|job| job.is_narrowed && job.started == self.created) {
             baseline.mark_unrelated_losses(&job.omitted);
         }

@@ -6,6 +6,7 @@ use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
 use super::Receipt;
+use crate::baseline::ItemChoices;
 
 const LOGGED_ERRORS: &str = "the command succeeded but logged ";
 const SEE_LOG: &str = "; see `ran` in the receipt";
@@ -47,12 +48,15 @@ pub struct RunFinding {
     /// Whether it needs no attention.
     #[serde(default, skip_serializing_if = "std::ops::Not::not", rename = "note")]
     pub is_note: bool,
+    /// Whether a changed file was proved to be rewritten while it was read. That makes the backup not ready.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not", rename = "torn")]
+    pub is_torn: bool,
 }
 
 impl RunFinding {
     /// Creates a warning whose message may vary from run to run.
     pub fn new(code: RunCode, subject: impl Into<String>, message: String) -> Self {
-        Self { code, subject: Some(subject.into()), message, is_note: false }
+        Self { code, subject: Some(subject.into()), message, is_note: false, is_torn: false }
     }
 
     /// Creates a warning about the earlier backups.
@@ -96,6 +100,11 @@ impl RunFinding {
     /// Whether it comes from [`Self::unchecked_writer`].
     pub fn is_about_unchecked_writer(&self) -> bool {
         (self.code, self.subject()) == (RunCode::MayBeIncomplete, BACKGROUND_PROCESS)
+    }
+
+    /// Whether it is about a torn file that matters.
+    pub fn is_unaccepted_tear(&self, choices: &ItemChoices) -> bool {
+        self.is_torn && !self.is_note && !choices.accepts_path(self.subject())
     }
 
     /// Whether anyone who restores the archive should know it.

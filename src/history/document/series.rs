@@ -6,12 +6,14 @@
 //! A *lineage* is one host under all the names that it has had. A *plan* is a file that lists several backups to run,
 //! each in an *entry*.
 
+use std::borrow::BorrowMut;
 use std::collections::{BTreeMap, BTreeSet};
 
 use jiff::Timestamp;
+use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
 
-use super::{ArchiveDecisions, Jobs, Lineages, Receipt, Tool};
+use super::{ArchiveDecisions, Jobs, Lineages, Receipt, Tool, parse_json};
 use crate::baseline::Loss;
 
 /// The identity of a series of backups.
@@ -140,6 +142,31 @@ impl SeriesDecisions {
     /// share the directory, reject unknown fields in [`Self::FILE`].
     pub const ACCEPTANCES_FILE: &str = ".veritar-accepted.json";
 
+    /// Parses the three files with decisions. `read` returns the content of the file with a name, if it exists.
+    ///
+    /// # Errors
+    /// Returns the error of `read`, or what `invalid` makes of the name of a file and its syntax error.
+    pub fn load<E>(
+        read: impl Fn(&str) -> Result<Option<Vec<u8>>, E>,
+        invalid: impl Fn(&str, serde_json::Error) -> E,
+    ) -> Result<Self, E> {
+        fn parse<T: DeserializeOwned + Default>(json: Option<Vec<u8>>) -> Result<T, serde_json::Error> {
+            json.map_or_else(|| Ok(T::default()), |json| parse_json(&json))
+        }
+        let mut decisions: Self = parse(read(Self::FILE)?).map_err(|error| invalid(Self::FILE, error))?;
+        let name = Self::ACCEPTANCES_FILE;
+        decisions.add_acceptances(parse(read(name)?).map_err(|error| invalid(name, error))?);
+        let name = ArchiveDecisions::FILE;
+        decisions.archives = parse(read(name)?).map_err(|error| invalid(name, error))?;
+        Ok(decisions)
+    }
+
+    /// Whether the user has ended the series of `receipt` after that backup.
+    pub fn has_ended(&self, receipt: &Receipt) -> bool {
+        let ended = self.series.get(self.current_name(&receipt.family)).and_then(|decision| decision.ended);
+        ended.is_some_and(|ended| receipt.created <= ended)
+    }
+
     /// Returns the content for [`Self::ACCEPTANCES_FILE`].
     pub fn acceptances(&self) -> BTreeMap<&str, &Acceptance> {
         self.series.iter().filter_map(|(name, decision)| Some((name.as_str(), decision.accepted.as_ref()?))).collect()
@@ -259,6 +286,21 @@ impl SeriesDecisions {
             }
             _ => machine,
         }
+    }
+
+    /// Applies the decisions to the receipts of one directory, and sorts them into their series. Each receipt comes
+    /// with the caller's own data, and they keep their order.
+    pub fn form_series<R: BorrowMut<Receipt>, T>(&self, mut receipts: Vec<(R, T)>) -> BTreeMap<SeriesId, Vec<(R, T)>> {
+        for (receipt, _) in &mut receipts {
+            self.archives.apply_to(receipt.borrow_mut());
+        }
+        let ids = self.ids(receipts.iter().map(|(receipt, _)| receipt.borrow()));
+
+        let mut series = BTreeMap::<SeriesId, Vec<(R, T)>>::new();
+        for (id, receipt) in ids.into_iter().zip(receipts) {
+            series.entry(id).or_default().push(receipt);
+        }
+        series
     }
 
     /// Returns the series of each receipt, in the order of `receipts`.

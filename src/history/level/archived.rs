@@ -4,11 +4,9 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use veritar_core::{Entry, EntryKind, base_name, known_size, normalized, parent_path};
 
-use super::DAY;
 use super::members::{MemberHashes, PathHash, path_hash};
 use super::sample::{PathSample, SampledPath, short_hash};
 use crate::census::is_archive_name;
-use crate::undated_path::UndatedPath;
 
 /// The memory for the members and directories of one archive. It suffices for about three million members.
 const MAX_HELD_BYTES: usize = 64 << 20;
@@ -24,10 +22,6 @@ pub struct ArchivedFiles {
     sample: PathSample,
     members: MemberHashes,
     directories: BTreeMap<PathHash, DirectoryTime>,
-    /// The short hashes of the paths with dates, without those dates.
-    undated: BTreeSet<u32>,
-    /// The short hashes of the paths that the mails in `cur` had before they were read.
-    read_mail: BTreeSet<u32>,
     held_bytes: usize,
     /// Whether a member may be an increment whose files are unknown.
     pub has_unread_archive: bool,
@@ -56,33 +50,18 @@ impl Absence<'_> {
     }
 }
 
-/// Returns `mail/new/NAME` for `mail/cur/NAME:2,FLAGS`, which is how a Maildir marks a mail as read.
-fn path_before_reading(path: &[u8]) -> Option<Vec<u8>> {
-    let mailbox = parent_path(path).strip_suffix(b"cur")?;
-    let name = base_name(path).split(|byte| *byte == b':').next()?;
-    Some([mailbox, b"new/", name].concat())
-}
-
 impl ArchivedFiles {
     /// Adds a member.
     pub fn add(&mut self, entry: &Entry<'_>) {
         let path = normalized(entry.path);
         let (hash, modified) = (path_hash(&path), entry.mtime.seconds);
-        let mut undated = None;
         if entry.kind.is_file() || entry.kind == EntryKind::Hardlink {
-            let without_dates = UndatedPath::of(&path);
-            undated = (*without_dates.as_bytes() != *path).then(|| short_hash(path_hash(without_dates.as_bytes())));
-            self.sample.add_file(&path, known_size(entry.size).unwrap_or_default(), modified, undated);
-            if self.sample.newest_archive < Some(modified) && Self::is_named_like_archive(&path) {
-                self.sample.newest_archive = Some(modified);
-            }
+            self.sample.add_file(&path, known_size(entry.size).unwrap_or_default(), modified);
         }
         if self.held_bytes > MAX_HELD_BYTES {
             return;
         }
 
-        self.undated.extend(undated);
-        self.read_mail.extend(path_before_reading(&path).map(|path| short_hash(path_hash(&path))));
         if entry.kind == EntryKind::Directory {
             self.directory(hash, &path).modified = Some(modified);
         }
@@ -113,8 +92,7 @@ impl ArchivedFiles {
         if self.held_bytes > MAX_HELD_BYTES {
             return;
         }
-        self.undated.extend(&other.undated);
-        self.read_mail.extend(&other.read_mail);
+
         for (hash, members) in &other.members.0 {
             self.members.0.entry(*hash).or_default().extend(members);
         }
@@ -173,34 +151,6 @@ impl ArchivedFiles {
             }
         }
         absences
-    }
-
-    /// Whether old files of the backup at `time` are missing, and either no old file or no unchanged file is left.
-    /// Names that differ only by their dates are the same file.
-    pub fn has_only_changes_since(&self, earlier: &PathSample, time: i64) -> bool {
-        let is_renamed =
-            |file: &SampledPath| earlier.undated_hash(*file).is_some_and(|hash| self.undated.contains(&hash));
-        let missing = self.missing_files(earlier).filter(|file| !is_renamed(file));
-        let Some(oldest_missing) = missing.map(SampledPath::modified).min() else { return false };
-        let oldest_present = self.sample.oldest.unwrap_or(i64::MAX);
-        let has_fewer_files = self.sample.files < earlier.files;
-        let has_unchanged_file = earlier.paths().any(|file| self.sample.version_of(file) == Some(file));
-
-        // A file that has not outlived a run may belong to a job that packs other files each time.
-        let old_before = earlier.previous_backup.unwrap_or(time - DAY);
-        let lacks_old_file = oldest_missing < old_before;
-        // After the first backup of a young tree, only the number of files tells such a job from an incremental one.
-        let has_lost_young_files =
-            earlier.previous_backup.is_none() && oldest_missing <= time && time <= oldest_present;
-        // Imported files keep their old dates, so an old file only counts if the earlier backup had it too.
-        let has_read_mail = earlier.paths().any(|file| self.read_mail.contains(&file.hash));
-        let may_have_old_file = oldest_present < old_before && (has_unchanged_file || has_read_mail);
-        let has_lost_old_files = lacks_old_file && !may_have_old_file;
-        match (has_fewer_files, has_unchanged_file) {
-            (true, false) => has_lost_old_files || has_lost_young_files,
-            (false, false) | (true, true) => has_lost_old_files,
-            (false, true) => false,
-        }
     }
 
     /// Whether most files of an `earlier` sample are here unchanged.

@@ -2,8 +2,6 @@
 //!
 //! The doc comments of the types that derive `JsonSchema` become the descriptions in the published schemas.
 
-use std::collections::BTreeMap;
-
 use base64::Engine as _;
 use base64::prelude::BASE64_STANDARD;
 use schemars::JsonSchema;
@@ -30,21 +28,12 @@ pub struct PathSample {
     pub(super) files: u64,
     /// The modification time of the oldest file, in seconds since 1970.
     pub oldest: Option<i64>,
-    /// The same for the newest member that is named like an archive.
-    #[serde(skip_serializing_if = "Option::is_none")]
-    pub newest_archive: Option<i64>,
-    /// The time of the job's previous backup, in seconds since 1970.
-    #[serde(skip_serializing_if = "Option::is_none")]
-    pub previous_backup: Option<i64>,
     /// Whether the sample leaves out some files.
     #[serde(rename = "partial")]
     pub(super) is_partial: bool,
     /// The hashed paths and the times, in base64.
     #[schemars(with = "String")]
     paths: SortedPaths,
-    /// For each of those paths that has a date, its hash without the date.
-    #[serde(skip_serializing_if = "BTreeMap::is_empty")]
-    undated: BTreeMap<u32, u32>,
     /// The hashed paths of all members in base64, if only a comparison can show the level of later backups.
     #[serde(skip_serializing_if = "Option::is_none")]
     #[schemars(with = "Option<String>")]
@@ -65,15 +54,9 @@ pub(super) struct SampledPath {
 #[serde(from = "String", into = "String")]
 struct SortedPaths(Vec<SampledPath>);
 
-impl SampledPath {
-    pub(super) fn modified(self) -> i64 {
-        self.modified.into()
-    }
-}
-
 impl PathSample {
     /// Adds a file by its normalised path.
-    pub(super) fn add_file(&mut self, path: &[u8], bytes: u64, modified: i64, undated: Option<u32>) {
+    pub(super) fn add_file(&mut self, path: &[u8], bytes: u64, modified: i64) {
         self.files = self.files.saturating_add(1);
         self.oldest = Some(self.oldest.map_or(modified, |oldest| oldest.min(modified)));
         let hash = short_hash(path_hash(path));
@@ -85,35 +68,28 @@ impl PathSample {
                 size_remainder: (bytes % SIZE_MODULUS) as u8,
                 is_volatile: is_volatile_path(path),
             };
-            self.insert(file, undated);
+            self.insert(file);
         }
     }
 
-    fn insert(&mut self, file: SampledPath, undated: Option<u32>) {
+    fn insert(&mut self, file: SampledPath) {
         let Err(position) = self.position_of(file.hash) else { return };
         let SortedPaths(paths) = &mut self.paths;
         paths.insert(position, file);
-        self.undated.extend(undated.map(|undated| (file.hash, undated)));
-        if paths.len() > MAX_PATHS
-            && let Some(displaced) = paths.pop()
-        {
+        if paths.len() > MAX_PATHS {
+            paths.pop();
             self.is_partial = true;
-            self.undated.remove(&displaced.hash);
         }
     }
 
     pub(super) fn merge(&mut self, other: &Self) {
         self.files = self.files.saturating_add(other.files);
         self.oldest = self.oldest.into_iter().chain(other.oldest).min();
-        self.newest_archive = self.newest_archive.max(other.newest_archive);
+
         self.is_partial |= other.is_partial;
         for file in other.paths() {
-            self.insert(file, other.undated_hash(file));
+            self.insert(file);
         }
-    }
-
-    pub(super) fn undated_hash(&self, file: SampledPath) -> Option<u32> {
-        self.undated.get(&file.hash).copied()
     }
 
     /// Whether the sample shows that the archive has no file with this path.

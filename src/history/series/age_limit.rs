@@ -30,9 +30,14 @@ pub enum AgeOrigin {
     CommandLine,
     /// It was inferred from the earlier backups.
     Schedule,
+    /// Nothing in the directory shows a schedule, so an older backup may or may not be the current one.
+    NoSchedule,
 }
 
 impl AgeLimit {
+    /// The limit for a directory without a schedule. Even a monthly job keeps it.
+    pub const WITHOUT_SCHEDULE: Self =
+        Self { max_age: SignedDuration::from_hours(35 * 24), days: None, origin: AgeOrigin::NoSchedule };
     /// Returns the limit that applies, or `None` if any age is accepted.
     pub fn of(
         table: Option<&SeriesTable>,

@@ -88,6 +88,19 @@ impl Schedule {
         Some(Self { days, is_regular: usual.is_some() && shorter.is_none(), gaps, times })
     }
 
+    /// Like [`Self::of`]. If too few backups are left to show a schedule, the `interval` from the receipt of the newest
+    /// one counts, which knows the deleted ones too.
+    pub fn with_interval(
+        backups: Vec<SeriesPosition<'_>>,
+        interval: Option<SignedDuration>,
+        now: Timestamp,
+    ) -> Option<Self> {
+        Self::of(backups, now).or_else(|| {
+            let days = ((interval? + HALF_A_DAY).as_hours() / HOURS_PER_DAY).max(1);
+            Some(Self { days, is_regular: false, gaps: Vec::new(), times: Vec::new() })
+        })
+    }
+
     /// Returns the usual number of days between two backups, if there is one.
     pub fn interval_days(&self) -> Option<i64> {
         self.is_regular.then_some(self.days)

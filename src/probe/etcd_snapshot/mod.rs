@@ -89,7 +89,7 @@ pub(crate) const KIND: ProbeKind = ProbeKind {
         ("writer", "normally `etcd`; `other` if the file is an intact bbolt database of another program"),
         ("revision", "latest revision, as in `etcdctl snapshot status`"),
         ("keys", "total number of keys, including etcd's internal keys, as in `etcdctl snapshot status`"),
-        ("live-keys", "number of keys that are not deleted; only reported if `min-keys` is set"),
+        ("live-keys", "number of keys that are not deleted"),
         ("size", "size of the database in bytes, as in `etcdctl snapshot status`"),
         ("txid", "ID of the last transaction"),
         (
@@ -210,10 +210,10 @@ impl EtcdSnapshotProbe {
         }
     }
 
-    /// Enforces the setting `min-keys`.
+    /// Counts the keys that are not deleted, and enforces the setting `min-keys`.
     fn check_keys(&self, database: &Database<'_, Revisions>, result: &mut ProbeResult) {
         let can_count_keys = database.is_complete && database.bucket(KEY).is_some();
-        if self.min_keys == 0 || !can_count_keys {
+        if !can_count_keys {
             return;
         }
         // The second argument only affects the search for missing changes, whose result is not used here.

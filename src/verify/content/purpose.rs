@@ -106,8 +106,9 @@ impl MemberPurposes {
         let path = normalized(path).into_owned();
         let is_script = result.sql.is_some_and(|sql| is_script(&path, sql, has_faults));
         self.hollow.add(result);
-        let is_dump =
-            !is_script && (result.sql.is_some() || content.file.is_some_and(|file| file != SingleFile::Export));
+        let is_dump = !is_script
+            && (result.sql.is_some()
+                || content.file.is_some_and(|file| !matches!(file, SingleFile::Export | SingleFile::GitBundle)));
         let bytes = path.len() + size_of::<Suspect>();
         let has_room = self.other_bytes < MAX_REMEMBERED_BYTES;
         if has_faults && self.suspect_bytes < MAX_REMEMBERED_BYTES {

@@ -14,7 +14,8 @@ use std::os::unix::fs::MetadataExt as _;
 use std::sync::Arc;
 
 use veritar_archive::{ExpectedContent, FileName};
-use veritar_history::document::RECEIPT_SUFFIX;
+use veritar_history::document::{RECEIPT_SUFFIX, REFUSED_PREFIX};
+use veritar_history::name_before_rejection;
 use veritar_io::{ArchivePath, Child, StoredObject};
 use veritar_rule::{BackupDirectory, RuleSet, built_in_rules};
 
@@ -53,6 +54,10 @@ pub struct FoundArchives {
     is_strict: bool,
     /// The files that are neither backups nor sidecar files of backups.
     pub other_files: Vec<String>,
+    /// The archives of which only the receipt is left.
+    pub with_only_receipt: Vec<ArchivePath>,
+    /// The reports on failed runs of `veritar backup` that have left no archive.
+    pub failure_reports: Vec<ArchivePath>,
     /// The manifests of PostgreSQL backups. They are collected to detect those whose archives are missing.
     manifests: Vec<ArchivePath>,
     /// The user's rule sets, which can recognise directories in addition to the built-in ones.
@@ -325,6 +330,27 @@ impl FoundArchives {
         recognised.path_in_archives().is_some()
     }
 
+    fn add_runs_without_archive(&mut self, children: &[Child]) {
+        let names: BTreeSet<&[u8]> = children.iter().map(|child| child.name.as_slice()).collect();
+        for child in children {
+            let Ok(name) = str::from_utf8(&child.name) else { continue };
+            let missing = |suffix| name.strip_suffix(suffix).filter(|archive| !names.contains(archive.as_bytes()));
+            if let Some(archive) = missing(RECEIPT_SUFFIX) {
+                self.with_only_receipt.extend(child.path.with_file_name(archive));
+            } else if missing(".json").and_then(name_before_rejection).is_some() {
+                self.failure_reports.push(child.path.clone());
+            }
+        }
+
+        // The reports on refused runs are hidden files, which are not among the children.
+        let Some(receipt) = children.iter().find(|child| child.name.ends_with(RECEIPT_SUFFIX.as_bytes())) else {
+            return;
+        };
+        let all_names = receipt.path.sibling_names().unwrap_or_default();
+        let refusals = all_names.iter().filter(|name| name.starts_with(REFUSED_PREFIX));
+        self.failure_reports.extend(refusals.filter_map(|name| receipt.path.with_file_name(name)));
+    }
+
     /// Adds the backups among the `children` of a directory at this `position`.
     fn add_children(&mut self, children: Vec<Child>, below: &[u8], position: Position) {
         let child_position = match position {
@@ -341,6 +367,7 @@ impl FoundArchives {
             .filter_map(|child| child.name.strip_suffix(RECEIPT_SUFFIX.as_bytes()))
             .map(Vec::from)
             .collect();
+        self.add_runs_without_archive(&children);
         let mut suspects = Vec::new();
         let mut has_sql_dump = false;
         for child in children {

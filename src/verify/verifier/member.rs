@@ -202,6 +202,7 @@ impl Verifier<'_> {
             verified.inventory.content_bytes = verified.inventory.content_bytes.saturating_add(to_u64(bytes.len()));
         }
         self.secret_members.data(bytes);
+        verified.facts.census.add_data(self.secret_members.path(), bytes);
         if let Some(survey) = &mut verified.survey {
             survey.data(bytes);
         }
@@ -255,8 +256,8 @@ impl Verifier<'_> {
         if self.current.is_after_end {
             return;
         }
-        if let (Some(path), Some(profile)) = (self.secret_members.end(), &mut self.verified.facts.profile) {
-            profile.add_key(path);
+        if let Some(path) = self.secret_members.end() {
+            self.verified.facts.add_key(path);
         }
         if let Some(survey) = &mut self.verified.survey {
             survey.end();

@@ -36,8 +36,9 @@ fn an_audit_names_what_was_lost_and_nothing_else() {
         ),
         ("sqlite3 site/shop.db 'DROP TABLE customers'", Some("site/shop.db/customers"), 0),
         (dump_again, Some("site/wiki-*.sql/authors"), 0),
-        ("rm site/uploads/*", Some("site/uploads"), 0),
-        ("rm site/uploads/*; mkdir site/app/new; seq 50 | tee site/app/new/{1..20}.php", Some("site/uploads"), 0),
+        ("rm site/uploads/*", Some("site/uploads"), 1),
+        ("rm -r site/uploads", Some("site/uploads"), 0),
+        ("rm site/uploads/*; mkdir site/app/new; seq 50 | tee site/app/new/{1..20}.php", Some("site/uploads"), 1),
         (": > site/wiki-2030-01-03.sql", Some("site/wiki-*.sql"), 1),
         ("rm site/cache/*; sqlite3 site/shop.db 'DELETE FROM sessions'", None, 0),
         ("sqlite3 site/shop.db 'ALTER TABLE customers RENAME TO clients'", None, 0),
@@ -146,13 +147,46 @@ fn receipts_without_a_census_do_not_cost_the_last_copy() {
     let forget = r#"python3 -c 'import json, sys
 receipt = json.load(open(sys.argv[1])); del receipt["baseline"]; json.dump(receipt, open(sys.argv[1], "w"))
 ' $(ls -t b/*.manifest.json | sed -n 1p)"#;
-    let shell = Shell::new(&format!("{SITE}; {backup}; {forget}; rm site/uploads/*"));
+    let shell = Shell::new(&format!("{SITE}; {backup}; {forget}; rm -r site/uploads"));
     let first = shell.ok("ls b/*.tar");
     let prune = "veritar prune b --keep-last 1";
     for step in [format!("{backup} --keep-last 1"), format!("{backup}; {forget}; {prune}; {prune}")] {
         shell.ok(&step);
         assert!(shell.ok("ls b/*.tar").contains(&first), "{step}");
     }
+}
+
+#[test]
+fn packed_repositories_and_purged_junk_are_no_losses() {
+    if !program("git") {
+        return;
+    }
+    let shell = Shell::new(
+        "mkdir -p b site/mail/.Junk/cur; seq 300000 | split -l 9000 - site/mail/read; seq 999 | tee site/mail/.Junk/cur/{1..15} > log
+         git init -q work; git init -q --bare site/app.git
+         for n in {1..12}; do
+             seq $n 5000 > work/code; git -C work add code
+             git -C work -c user.name=test -c user.email=test@example.org commit -qm $n
+             git -C work push -q ../site/app.git HEAD:refs/tags/build$n
+         done",
+    );
+    let backup = "veritar backup files site --to b --unencrypted --keep-last 1 -q 2>&1";
+    for change in ["true", "true", "true", "git -C site/app.git gc -q --prune=now", "rm site/mail/.Junk/cur/*"] {
+        assert_eq!(shell.ok(&format!("{change}; {backup}; veritar audit b -q 2>&1")), "", "{change}");
+        assert_eq!(shell.ok("ls b/*.zst").lines().count(), 1, "{change}");
+    }
+    assert!(shell.ok(&format!("rm -r site/app.git/objects; {backup}")).contains("app.git/objects"));
+}
+
+#[test]
+fn prune_says_that_an_unknown_level_stops_it() {
+    let backup = "veritar backup command --name app --to b --unencrypted";
+    let shell = Shell::new(&format!("mkdir b app; seq 99 > app/data; echo tar -c app > job; {backup} -- sh job"));
+    shell.ok(&format!("{backup} -- sh job"));
+    shell.fails("veritar prune b --keep-last 1 -q >&2", 4, &["1 expired archive was not deleted", "--level full"]);
+
+    assert_eq!(shell.ok(&format!("{backup} -q --level full -- sh job; veritar prune b --keep-last 1 -q 2>&1")), "");
+    assert_eq!(shell.ok("ls b/*.json").lines().count(), 1);
 }
 
 #[test]

@@ -109,7 +109,7 @@ fn the_history_is_bounded_and_keeps_a_loss() {
 fn the_entry_of_an_earlier_release_becomes_history() {
     let shell = site();
     shell.ok(&format!(
-        r#"{JOB} pack 0 b/site.tgz; veritar audit b --results r
+        r#"{JOB} pack 0 b/site.tgz; veritar audit b --results r --at $(on 1)
         rm -r r/.history r/.catalog; sed -i 's/,"has_history":true//' r/*.json; ! grep -q has_history r/*.json
         rm site/crm.sql; pack 1 b/site.tgz"#
     ));
@@ -119,8 +119,10 @@ fn the_entry_of_an_earlier_release_becomes_history() {
 #[test]
 fn a_history_that_cannot_be_read_permits_no_ready() {
     let shell = site();
-    shell.ok(&format!("{JOB} pack 0 b/site.tgz; veritar audit b --results r; mkdir r/.history/unreadable.json"));
-    shell.fails("veritar audit b --results r", 4, &["unreadable.json", "may show a loss"]);
+    shell.ok(&format!(
+        "{JOB} pack 0 b/site.tgz; veritar audit b --results r --at $(on 1); mkdir r/.history/unreadable.json"
+    ));
+    shell.fails("veritar audit b --results r --at 2020-01-02", 4, &["unreadable.json", "may show a loss"]);
 }
 
 #[test]

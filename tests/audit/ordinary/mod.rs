@@ -205,14 +205,18 @@ fn a_name_that_suggests_a_cluster_needs_a_decision() {
 }
 
 #[test]
-fn next_to_a_cluster_series_count_only_on_request() {
+fn next_to_a_cluster_series_count_and_lone_archives_only_on_request() {
     let shell =
         three_nights_and(&format!("seq 5 > data/orders; night shop-2030-01-04.tgz; cp {} b", at("good/swarm.tgz")));
     let command = "veritar audit b --threads 1 --at 2026-11-21";
     let (exit, report) = json_of(&shell, command);
+    assert_eq!((exit, &report["series"][0]["counted"]), (1, &json!(true)));
+
+    shell.ok("rm b/shop-2030-01-0[123]*");
+    let (exit, report) = json_of(&shell, command);
     assert_eq!((exit, &report["series"][0]["counted"]), (0, &json!(false)));
-    assert_eq!(report["archives"][0]["verdict"], "inconclusive");
-    assert_eq!(json_of(&shell, &format!("{command} --all-series")).0, 1);
+    // Its date is in the future.
+    assert_eq!(json_of(&shell, &format!("{command} --all-series")).0, 3);
 }
 
 #[test]
@@ -311,7 +315,7 @@ fn a_receipt_makes_up_for_missing_rules() {
 fn a_receipt_remembers_the_size_of_deleted_backups() {
     let shell = Shell::new(
         "mkdir b data; backup() { veritar backup command --to b --name app --path data --unencrypted -q; }
-         seq 9000 > data/orders; backup; old=$(echo b/*); seq 5 > data/orders; backup; rm $old",
+         seq 9000 > data/orders; backup; old=$(echo b/*); seq 5 > data/orders; backup || test $? = 1; rm $old",
     );
     let (exit, report) = json_of(&shell, "veritar audit b");
     assert_eq!((exit, codes(&report["series"][0])), (1, vec!["audit/newest-shrunk"]));

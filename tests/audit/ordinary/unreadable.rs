@@ -105,7 +105,7 @@ fn the_steps_recover_a_lost_item_from_the_last_intact_copy() {
     if !program("sqlite3") {
         return;
     }
-    let with_receipts = "night() { veritar backup files site --to b --unencrypted; sleep 1; }";
+    let with_receipts = "night() { veritar backup files site --to b --unencrypted || test $1$? = 41; sleep 1; }";
     let with_dates = "night() { tar -czf b/site-$(date -d \"$((4 - $1)) days ago\" +%F).tar.gz site; }";
     for (night, results) in
         sampled(3, [with_receipts, with_dates].into_iter().flat_map(|night| [(night, ""), (night, "--results r")]))
@@ -163,12 +163,13 @@ fn a_backup_reports_a_lost_dump_once_and_keeps_its_last_copy() {
     }
     let backup = "veritar backup files site --to b --unencrypted --keep-last 2";
     for change in ["rm site/shop.sql", "rm site/shop.sql; dump | lock other > site/shop.sql.age"] {
-        let shell =
-            Shell::new(&format!("{SITE}; {KEYS}; dump > site/shop.sql; {backup}; ls b/* > first; {change}; {backup}"));
+        let shell = Shell::new(&format!("{SITE}; {KEYS}; dump > site/shop.sql; {backup}; ls b/* > first; {change}"));
+        assert_eq!(shell.run(backup).0, 1);
         let receipt: Value = serde_json::from_str(&shell.ok("cat $(ls -t b/*.json | sed -n 1p)")).unwrap();
         let warnings = receipt["new_warnings"].as_array().unwrap();
         assert!(matches!(&warnings[..], [only] if only.to_string().contains("loss/database")), "{warnings:?}");
-        shell.ok(&format!("{backup}; {backup}; ls $(cat first)"));
+        assert_eq!([shell.run(backup).0, shell.run(backup).0], [1, 1]);
+        shell.ok("ls $(cat first)");
         assert_eq!(shell.ok("ls b/*.json").lines().count(), 3);
     }
 }

@@ -366,6 +366,9 @@ fn receipts_have_all_fields_of_their_schema() {
         "changed_files",
         "job",
         "kept_beyond_policy",
+        "etcd_keys",
+        "low_size",
+        "temporary_bytes",
         "paths",
         "plan_entry",
         "possible_chain",
@@ -378,6 +381,8 @@ fn receipts_have_all_fields_of_their_schema() {
     let required = schema["required"].as_array().unwrap().iter().map(|key| key.as_str().unwrap().to_owned());
     let later = [
         "baseline",
+        "level",
+        "readiness",
         "stable_bytes",
         "content_bytes",
         "earlier_content_bytes",

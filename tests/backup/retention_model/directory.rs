@@ -10,8 +10,10 @@ use veritar_backup::{
     join_job, join_series, plan_deletions, record_level,
 };
 use veritar_core::{Entry, EntryKind};
-use veritar_history::document::{ArchiveRecord, KeptArchive, Overall, PathPresence, Receipt, Report, Scope};
-use veritar_history::{ArchivedFiles, CensusTaker, ItemChoices};
+use veritar_history::document::{
+    ArchiveRecord, KeptArchive, LevelBasis, Overall, PathPresence, Receipt, Report, RunFinding, Scope,
+};
+use veritar_history::{ArchivedFiles, Census, CensusTaker, ItemChoices};
 
 use super::commands::check_commands;
 use super::oracle::kept_by_options;
@@ -19,7 +21,7 @@ use super::oracle::kept_by_options;
 pub const SERIES: &str = "command/web/site";
 
 /// Each file has this size.
-const FILE_BYTES: u64 = 1000;
+pub const FILE_BYTES: u64 = 1000;
 
 /// The version of each file, by its path.
 pub type Files = BTreeMap<String, u64>;
@@ -36,6 +38,13 @@ pub struct Run<'a> {
     pub policy: Retention,
 }
 
+/// What the verification of an archive and its run have shown.
+pub struct Observations {
+    pub census: Census,
+    pub content_bytes: u64,
+    pub findings: Vec<RunFinding>,
+}
+
 #[derive(Default)]
 pub struct Directory {
     pub history: StoredReceipts,
@@ -48,6 +57,24 @@ pub struct Directory {
 impl Directory {
     /// Publishes an archive, and applies the policy. Returns its name, and the archives that were deleted.
     pub fn back_up(&mut self, run: Run<'_>, disk: &dyn Fn(&[u8]) -> PathPresence) -> (String, Vec<(String, Files)>) {
+        let mut taker = CensusTaker::default();
+        taker.take_fingerprints();
+        taker.set_named_paths(&run.named_paths);
+        // Version 0 is an empty file.
+        run.files.iter().for_each(|(path, version)| taker.add_file(path.as_bytes(), FILE_BYTES * version.min(&1)));
+
+        // All archives have the same size, so that only the scopes, the census and the chains protect them.
+        let observed = Observations { census: taker.finish().0, content_bytes: FILE_BYTES, findings: Vec::new() };
+        self.back_up_observed(run, observed, disk)
+    }
+
+    /// Like [`Self::back_up`], for a model that knows more about the content than its paths.
+    pub fn back_up_observed(
+        &mut self,
+        run: Run<'_>,
+        observed: Observations,
+        disk: &dyn Fn(&[u8]) -> PathPresence,
+    ) -> (String, Vec<(String, Files)>) {
         let name = format!("archive{:03}", self.receipts.len());
         let mut receipt = Receipt::new("command", Timestamp::from_second(run.time).unwrap());
         (receipt.archive, receipt.family, receipt.scope) = (name.clone(), SERIES.to_owned(), run.scope);
@@ -55,6 +82,7 @@ impl Directory {
         join_job(&mut receipt, None, &series, &run.policy, disk, Path::new("backups"));
 
         receipt.verdict = Overall::Pass;
+        receipt.level = Some(LevelBasis::Proved);
         let mut is_comparable = true;
         if let Some(evidence) = run.level {
             let record = ArchiveRecord { facts: Some(evidence.facts.clone()), ..ArchiveRecord::default() };
@@ -72,16 +100,11 @@ impl Directory {
             is_comparable = evidence.files.is_some() && !level.may_omit_unlisted_files;
         }
 
-        let mut taker = CensusTaker::default();
-        taker.take_fingerprints();
-        taker.set_named_paths(&run.named_paths);
-        // Version 0 is an empty file.
-        run.files.iter().for_each(|(path, version)| taker.add_file(path.as_bytes(), FILE_BYTES * version.min(&1)));
-        let census = is_comparable.then(|| taker.finish().0);
-        // All archives have the same size, so that only the scopes, the census and the chains protect them.
-        receipt.set_content_bytes(FILE_BYTES);
+        observed.findings.into_iter().for_each(|finding| receipt.add_warning(finding));
+        let census = is_comparable.then_some(observed.census);
+        receipt.set_content_bytes(observed.content_bytes, None, None);
         let baseline = series.baseline(&receipt, |archive| self.receipts.get(archive)?.baseline.clone());
-        receipt.compare(baseline, census.as_ref(), true, &run.choices.for_series(|series| series == SERIES));
+        receipt.compare(baseline, None, census.as_ref(), true, &run.choices.for_series(|series| series == SERIES));
 
         self.receipts.insert(name.clone(), receipt.clone());
         self.history.receipts.push(receipt.without_details());

@@ -54,6 +54,7 @@ impl Site {
         let change = SnapshotChange { before: before.map(|time| time.to_string()), after: self.now.to_string() };
         let mode = IncrementalMode::Snapshot(None);
         let level = LevelEvidence {
+            may_select_changes: true,
             mode: (self.visibility != Visibility::OnlyArchive).then_some(&mode),
             snapshot: (self.visibility == Visibility::SnapshotFile && self.notices_failures).then_some(&change),
             period: None,

@@ -40,6 +40,7 @@ struct Place {
     files: Files,
     nights: usize,
     losses: usize,
+    stays_empty: bool,
 }
 
 struct TrueLoss {
@@ -65,11 +66,16 @@ fn play(seed: u64) -> Result<usize, String> {
     for night in 1..=30 {
         let index = random.below(PLACES.len());
         let place = &mut places[index];
-        if place.files.is_empty() {
+        if place.files.is_empty() && !place.stays_empty {
             place.nights = 0;
             place.files = match losses.iter().rposition(|loss| loss.place == index) {
                 Some(position) if random.below(3) == 0 => losses.remove(position).files,
-                _ => files(PLACES[index], 3 + random.below(12), &mut random),
+                _ => {
+                    // A second refill with other files would make the place temporary, and end its losses.
+                    place.stays_empty = place.losses == MAX_LOSSES_PER_PLACE;
+                    let other_files = files(PLACES[index], 3 + random.below(12), &mut random);
+                    if place.stays_empty { Files::new() } else { other_files }
+                }
             };
         } else if place.nights >= ESTABLISHED_NIGHTS && place.losses < MAX_LOSSES_PER_PLACE {
             place.losses += 1;

@@ -5,13 +5,16 @@
 //!
 //! Those histories are about hosts, secrets and damage. [`losses`], [`scopes`], [`increments`] and [`newer`] follow
 //! single files instead. [`commands`] checks that whatever stays beyond the policy can be removed.
+//! [`readiness`] is about intact archives of bad data, which [`mishaps`] generates.
 
 mod commands;
 mod directory;
 mod increments;
 mod losses;
+mod mishaps;
 mod newer;
 mod oracle;
+mod readiness;
 mod scope_failures;
 mod scopes;
 mod site;

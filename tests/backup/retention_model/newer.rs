@@ -21,10 +21,11 @@ const DAY: u64 = 24 * HOUR as u64;
 enum Spelling {
     OwnCommand,
     OneBranch,
+    /// In a script file, so that the level is unknown.
     ScriptFile,
     /// In a script file, whose calls have `--level`.
     Stated,
-    /// veritar sees neither the option nor the files.
+    /// veritar takes the command for a plain tar, and does not see the files.
     Hidden,
 }
 
@@ -88,7 +89,9 @@ impl Site {
 
         let has_option =
             self.spelling == Spelling::OneBranch || (self.spelling == Spelling::OwnCommand && level != Level::Full);
+        let is_plain_tar = !has_option && matches!(self.spelling, Spelling::OwnCommand | Spelling::Hidden);
         let evidence = LevelEvidence {
+            may_select_changes: !is_plain_tar,
             mode: has_option.then_some(&IncrementalMode::Newer(None)),
             snapshot: None,
             period: None,
@@ -220,7 +223,7 @@ fn an_increment_with_all_but_one_file_keeps_its_full_backup() {
 }
 
 #[test]
-fn a_doubt_stops_all_deletions() {
+fn an_unknown_level_stops_all_deletions() {
     let mut random = Random::new(0);
     let mut site =
         Site::new(Spelling::ScriptFile, Retention { last: 2, ..Retention::default() }, old_files(99, &mut random));
@@ -235,9 +238,9 @@ fn a_doubt_stops_all_deletions() {
 }
 
 #[test]
-fn a_job_that_packs_other_files_each_night_is_not_incremental() {
+fn a_stated_full_backup_may_have_other_files_each_night() {
     for days_kept in 1..5 {
-        let mut site = Site::new(Spelling::ScriptFile, Retention { last: 2, ..Retention::default() }, Files::new());
+        let mut site = Site::new(Spelling::Stated, Retention { last: 2, ..Retention::default() }, Files::new());
         for night in 0..12 {
             let now = site.now;
             site.source.retain(|_, changed| now - *changed < days_kept * DAY);

@@ -11,7 +11,7 @@ use veritar_backup::{
     compare_secrets, join_series, plan_deletions,
 };
 use veritar_core::{TableSize, TableSizes};
-use veritar_history::document::{ArchiveRecord, Boot, Machine, Overall, Receipt, Report, SeriesId};
+use veritar_history::document::{ArchiveRecord, Boot, LevelBasis, Machine, Overall, Receipt, Report, SeriesId};
 use veritar_history::{Baseline, Census, CensusTaker, DatabaseSize, ItemChoices};
 
 use super::commands::check_commands;
@@ -143,6 +143,7 @@ impl Site {
 
         let mut receipt = Receipt::new("command", time(self.world.now));
         receipt.archive = self.world.new_name("archive");
+        receipt.level = Some(LevelBasis::Proved);
         receipt.verdict = Overall::Pass;
         receipt.content_bytes = Some(if self.blindness == Blindness::Size { 1 } else { host.data_bytes });
         let boot = Some(Boot { id: format!("boot{index}"), started: time(host.booted) });
@@ -162,7 +163,7 @@ impl Site {
 
         if self.blindness != Blindness::Census {
             let baseline = series.baseline(&receipt, |archive| self.baselines.get(archive).cloned());
-            receipt.compare(baseline, Some(&census(&host)), true, &ItemChoices::default());
+            receipt.compare(baseline, None, Some(&census(&host)), true, &ItemChoices::default());
             self.baselines.extend(receipt.baseline.clone().map(|baseline| (receipt.archive.clone(), baseline)));
             self.warnings.append(&mut receipt.warnings);
         }

@@ -9,7 +9,8 @@ fn a_file_for_ucp_decides_the_audit_of_a_cluster() {
     let shell = with_corpus("");
     for (path, code) in [("ucp-kv.json", 0), ("licence.lic", 1)] {
         shell.write("site.toml", format!("product = 'ucp'\n[[entry]]\npath = '{path}'").as_bytes());
-        let (exit, out, error) = shell.run("veritar audit corpus/cluster --rules auto --rules site.toml --results r");
+        let (exit, out, error) =
+            shell.run("veritar audit corpus/cluster --at 2026-11-21 --rules auto --rules site.toml --results r");
         assert_eq!((exit, out.contains("NOT READY"), &*error), (code, code == 1, ""), "{out}");
     }
 }
@@ -28,7 +29,7 @@ fn each_file_applies_by_product_or_detection_and_the_others_are_named() {
     assert!(record["relaxed"].is_null());
     for command in [
         format!("verify -q {rules} {UCP}"),
-        format!("audit -q {rules} corpus/cluster"),
+        format!("audit -q {rules} corpus/cluster --at 2026-11-21"),
         format!("backup command -q --name a --to b --unencrypted {rules} -- cat {UCP}"),
     ] {
         shell.fails(&format!("veritar {command} >&2"), 0, &["c.toml applied to no archive", r#"product = "ucp""#]);

@@ -44,7 +44,8 @@ fn the_steps_give_the_product_the_original_members() {
             "mkdir 'my export'; tar -C 'my export' -xf corpus/cluster/{part}-*; tar -czf b/{part}.tgz 'my export'"
         ));
         let report: Value =
-            serde_json::from_str(&shell.ok(&format!("veritar audit b --parts {part} --format json"))).unwrap();
+            serde_json::from_str(&shell.ok(&format!("veritar audit b --parts {part} --at 2026-11-21 --format json")))
+                .unwrap();
         let steps = report["sets"][0]["steps"].as_array().unwrap();
         let mut commands = steps.iter().filter_map(|step| step["command"].as_str());
         let restore = commands.find(|command| command.contains("repack")).unwrap();

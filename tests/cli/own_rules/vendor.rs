@@ -73,7 +73,7 @@ fn retention_keeps_the_last_archive_that_passed_the_full_rules() {
     let shell = with_corpus("");
     let back_up = |rules: &str| {
         shell.ok(&format!(
-            "veritar backup command --name a --to b --unencrypted --keep-last 1 --rules {rules} -- cat corpus/good/ucp-mke-3.4.5.tar >&2
+            "veritar backup command --name a --to b --unencrypted --level full --keep-last 1 --rules {rules} -- cat corpus/good/ucp-mke-3.4.5.tar >&2
              ls b/*.json"
         ))
     };

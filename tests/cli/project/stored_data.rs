@@ -13,6 +13,9 @@ use veritar_history::document::{
     Acceptance, ArchiveDecisions, ArchiveRecord, RECEIPT_SUFFIX, Receipt, Report, SeriesDecisions,
 };
 
+/// The fields of receipts that only served to guess whether a backup was an increment. No guess permits a deletion.
+const GUESSES: [&str; 4] = [".paths.newest_archive", ".paths.previous_backup", ".paths.undated", ".last_complete"];
+
 /// Reads `stored` as a `T`, and checks that writing it again keeps every value. It may gain fields.
 fn assert_is_kept<T: DeserializeOwned + Serialize>(stored: &Value, path: &str) {
     let read: T = serde_json::from_value(stored.clone()).unwrap_or_else(|error| panic!("{path}: {error}"));
@@ -31,6 +34,7 @@ fn assert_is_part(old: &Value, new: &Value, place: &str) {
                 assert_is_part(old, new, &format!("{place}[{index}]"));
             }
         }
+        (_, Value::Null) if GUESSES.iter().any(|field| place.ends_with(field)) => {}
         _ => assert_eq!(old, new, "{place}"),
     }
 }

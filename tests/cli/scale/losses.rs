@@ -120,8 +120,9 @@ fn retention_keeps_the_last_copy_among_thousands() {
     let mut names = Vec::new();
     for lost in [&[][..], &[], &[lost], &[lost]] {
         shell.write("site.tar.gz", &site.archive(lost));
-        let options = "--name site --to b --passphrase-file pass --keep-last 1 --format json";
-        let receipt = shell.ok(&format!("{BOUNDED}; veritar backup command {options} -- zcat site.tar.gz"));
+        let options = "--name site --to b --level full --passphrase-file pass --keep-last 1 --format json";
+        let (exit, receipt, _) = shell.run(&format!("{BOUNDED}; veritar backup command {options} -- zcat site.tar.gz"));
+        assert_eq!(exit, i32::from(!lost.is_empty()), "{receipt}");
         names
             .push(serde_json::from_str::<serde_json::Value>(&receipt).unwrap()["archive"].as_str().unwrap().to_owned());
     }
@@ -149,9 +150,10 @@ fn a_database_that_an_earlier_release_did_not_watch_keeps_its_last_copy() {
     let shell = Shell::new("mkdir b");
     let back_up = |lost: &[usize]| {
         shell.write("site.tar.gz", &site.archive(lost));
-        let command =
-            "veritar backup command --name site --to b --unencrypted --keep-last 2 --format json -- zcat site.tar.gz";
-        serde_json::from_str::<serde_json::Value>(&shell.ok(command)).unwrap()
+        let options = "--name site --to b --level full --unencrypted --keep-last 2 --format json";
+        let (exit, receipt, _) = shell.run(&format!("veritar backup command {options} -- zcat site.tar.gz"));
+        assert_eq!(exit, i32::from(!lost.is_empty()), "{receipt}");
+        serde_json::from_str::<serde_json::Value>(&receipt).unwrap()
     };
     let mut receipts = [back_up(&[]), back_up(&[110])];
     for receipt in &mut receipts {
@@ -169,8 +171,8 @@ fn a_database_that_an_earlier_release_did_not_watch_keeps_its_last_copy() {
     shell.ok("veritar prune b --keep-last 1");
     assert!(back_up(&[110])["baseline"]["losses"][0]["name"].as_str().unwrap().contains(&word(110)));
     shell.ok(&format!("tar -tf b/{} | grep {}", receipts[0]["archive"], word(110)));
-    shell.ok(&format!(
-        "veritar prune b --keep-last 1; test -e b/{}; test ! -e b/{}",
-        receipts[0]["archive"], receipts[1]["archive"]
-    ));
+    // The receipt of the second backup shows no loss, so it counts as the last ready one.
+    let kept = shell.ok("veritar prune b --keep-last 1");
+    let first = receipts[0]["archive"].as_str().unwrap();
+    assert!(kept.contains(&format!("{first} (last copy of lost data)")), "{kept}");
 }

@@ -52,6 +52,8 @@ fn facts_are_read_from_the_buckets() {
         ("term", "5"),
         ("cluster-version", "3.6.0"),
         ("storage-version", "3.6.0"),
+        // The last revision deletes the only key.
+        ("live-keys", "0"),
     ];
     assert_eq!(facts, expected);
 }

@@ -4,16 +4,19 @@ use std::ops::Range;
 
 use jiff::Timestamp;
 use jiff::tz::TimeZone;
-use veritar_core::{code, human_duration};
+use veritar_core::code::{self, Severity};
+use veritar_core::human_duration;
+use veritar_history::judgement::AgeFault;
 use veritar_history::{AgeLimit, AgeOrigin, SeriesTable, TimeSource, date_in};
 
 use super::SeriesFinding;
-use super::{Backup, Checks, Condition, Recent, explained, finding, is_in_future, runs};
+use super::{Backup, Checks, Condition, Recent, explained, finding, runs};
 use crate::readiness::MAX_REPEATED;
 use crate::record::DATED_BY_CONTENT;
 
 impl Checks<'_> {
-    pub(super) fn check_age(&mut self, newest: &Backup) -> Option<Recent> {
+    /// Reports the `fault` that the judgement has found in the age of the `newest` backup.
+    pub(super) fn check_age(&mut self, newest: &Backup, fault: Option<AgeFault>) -> Option<Recent> {
         const DATE_IT: &str = "Put the date into the file names, as in `shop-2026-12-21.tar.gz`.";
         if self.part.is_some_and(|part| part.is_timeless) {
             return Some(Recent);
@@ -22,9 +25,7 @@ impl Checks<'_> {
         let time_unknown = |message, fix| {
             explained(finding(&code::AUDIT_TIME_UNKNOWN, message), "veritar cannot tell how recent the backup is.", fix)
         };
-        let is_stated = self.age_limit.is_some_and(|limit| limit.origin != AgeOrigin::Schedule);
-        let time = if is_stated { newest.cautious_time() } else { newest.time };
-        let Some(time) = time else {
+        let Some(time) = newest.time.filter(|_| !matches!(fault, Some(AgeFault::Unknown))) else {
             // An archive that could not be read already has an error, which also explains the missing time.
             if newest.condition != Condition::Intact {
                 return None;
@@ -36,7 +37,7 @@ impl Checks<'_> {
             }
             return self.refuse(unknown);
         };
-        if is_in_future(newest, self.options) {
+        if matches!(fault, Some(AgeFault::Future)) {
             let fix =
                 "Check the clocks of this machine and of the machine that made the backup. Then rename the archive.";
             let in_future = time_unknown(format!("{name} is dated in the future"), fix);
@@ -51,19 +52,24 @@ impl Checks<'_> {
             self.add(time_unknown(message, DATE_IT));
         }
 
-        let (now, zone) = (self.options.restore_time, &self.options.grouping.zone);
-        let Some(limit) = self.age_limit.filter(|limit| limit.is_exceeded(time.end, now, zone)) else {
-            return Some(Recent);
-        };
-        let subject = if time.source == TimeSource::Member { format!("the newest member of {name}") } else { name };
+        let Some(AgeFault::TooOld(made, limit)) = fault else { return Some(Recent) };
+        let age = human_duration(self.options.restore_time.duration_since(made).as_secs());
+        let is_of_member = time.source == TimeSource::Member || made != time.end;
+        let subject = if is_of_member { format!("the newest member of {name}") } else { name };
         let origin = match limit.origin {
             AgeOrigin::Table => "the table of the series",
             AgeOrigin::CommandLine => "--max-age",
             AgeOrigin::Schedule => "the schedule of the series",
+            AgeOrigin::NoSchedule => {
+                let message = format!("{subject} is {age} old, and nothing in its directory shows a schedule");
+                let why = "The backups may have stopped, or this may be all that you want to keep.";
+                let fix = "State how old a backup may be with `--max-age`, or name the archives.";
+                let stale = explained(finding(&code::AUDIT_TIME_UNKNOWN, message), why, fix);
+                return self.add(stale.with_severity(Severity::Error)).then_some(Recent);
+            }
         };
-        let age = human_duration(now.duration_since(time.end).as_secs());
         let mut too_old = finding(&code::AUDIT_TOO_OLD, format!("{subject} is {age} old, but {origin} allows {limit}"));
-        if self.is_dated_by_content(newest, time.end) {
+        if self.is_dated_by_content(newest, made) {
             too_old.message += DATED_BY_CONTENT;
         }
         let too_old = self.offer_to_ignore(too_old);

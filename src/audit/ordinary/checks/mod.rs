@@ -4,6 +4,7 @@
 //! reports an error instead.
 
 mod age;
+mod judged;
 mod older;
 mod part;
 mod policy;
@@ -19,10 +20,9 @@ use std::path::Path;
 use veritar_core::code::{self, Code, Severity};
 use veritar_core::{Finding, Location, base_name_str, counted, escaped_short, shell_quoted};
 use veritar_history::cluster::PartKind;
-use veritar_history::document::ArchiveRecord;
-use veritar_history::{
-    AgeLimit, CLOCK_TOLERANCE, ChainLink, MaxAge, Schedule, SeriesPosition, SeriesTable, stable_path,
-};
+use veritar_history::document::{ArchiveRecord, ReceiptSummary};
+use veritar_history::judgement::{BrokenChain, Deadline, Run, start_of_chain};
+use veritar_history::{AgeLimit, ChainLink, LossCause, MaxAge, Schedule, SeriesPosition, SeriesTable, stable_path};
 
 pub(crate) use part::PartContext;
 
@@ -32,14 +32,14 @@ use super::cluster_signs::ClusterSign;
 use super::grouping::Group;
 use super::series_details::SeriesDetails;
 use super::series_finding::SeriesFinding;
-use super::trends::Trend;
+use super::trends::Declines;
 use super::{Series, contents, frozen, lost_files, mounts};
 use crate::acceptance::{ALL_LOSSES, Acceptances};
 use crate::details::Details;
 use crate::losses;
 use crate::observations::Observations;
 use crate::options::AuditOptions;
-use crate::readiness::Readiness;
+use crate::readiness::{Readiness, readiness_of};
 use crate::run_warnings::run_warnings;
 
 /// The newest archive, and the archives that it builds on, were read completely and have no damage.
@@ -71,6 +71,7 @@ pub(super) fn check_series(
     role: Role<'_>,
     records: &[ArchiveRecord],
     observed: &Observations,
+    stale_directories: &[String],
     options: &AuditOptions,
     details: &dyn Details,
 ) -> Option<Series> {
@@ -86,9 +87,10 @@ pub(super) fn check_series(
     let compared = contents::compared(&backups, records);
     let details = &SeriesDetails::new(details, &compared);
     let censuses = &|index| details.census(index);
-    let schedule = Schedule::of(runs(group, &backups), options.restore_time);
+    let schedule = Schedule::with_interval(runs(group, &backups), group.recorded_interval(), options.restore_time);
     let mut checks = Checks::new(group, part, &backups, schedule.as_ref(), records, observed, options);
 
+    checks.lacks_recent_backup = stale_directories.iter().any(|directory| group.is_in(directory));
     let evidence = match backups.iter().enumerate().rfind(|(_, backup)| !backup.is_deleted) {
         Some((position, _)) if part.is_some() => {
             checks.check_newest_of_part(position);
@@ -112,18 +114,22 @@ pub(super) fn check_series(
     losses.retain(|loss| !checks.is_routine_loss(loss));
     let newest_intact = compared.last().map(|backup| backup.name()).unwrap_or_default();
     let series_name = checks.accepted.series;
-    let mut last_complete = None;
+    let (mut last_complete, mut last_readable) = (None, None);
     for (finding, loss) in losses::findings(&losses, &newest_intact, series_name, records).into_iter().zip(&losses) {
         let is_accepted = checks.add(finding);
         if !is_accepted && last_complete.is_none_or(|time| loss.last.time < time) {
             last_complete = Some(loss.last.time);
+        }
+        if !is_accepted && loss.is_total() {
+            // Increments without a census may follow the last readable full backup, and may be encrypted already.
+            last_readable = Some(loss.last.time);
         }
     }
     lost_required.retain(|required| {
         !losses.iter().any(|loss| Path::new(&loss.name).ends_with(required.name.trim_start_matches(['*', '/'])))
     });
     losses.splice(..0, lost_required);
-    let to_restore = checks.choose_restore();
+    let to_restore = checks.choose_restore(last_readable);
     let chain: Vec<&Backup> = to_restore.iter().filter_map(|position| backups.get(*position)).collect();
     if let Some((loss, last)) = mounts::emptied_directory(&chain, records, censuses, &choices).zip(chain.last()) {
         checks.add(loss.finding(&last.name(), series_name).with_severity(Severity::Error));
@@ -131,7 +137,9 @@ pub(super) fn check_series(
     if part.is_none() {
         checks.repeat_run_warnings(&chain, records);
     }
-    checks.suggest_increments();
+    if !losses.iter().any(|loss| loss.cause == Some(LossCause::Scrambled)) {
+        checks.suggest_increments();
+    }
     if evidence.is_some() || part.is_some() {
         let frozen = frozen::check(&backups, part, records, censuses, &checks.accepted);
         // The products name and remove their own files, such as rows and pieces of a log.
@@ -143,7 +151,7 @@ pub(super) fn check_series(
 
     // The cluster has the evidence for a part, because only it knows which archive is used.
     let needs_evidence = !group.is_unread && part.is_none();
-    let by_findings = Readiness::of(checks.findings.iter().map(|entry| &entry.finding), options.fail_on_warning);
+    let by_findings = readiness_of(checks.findings.iter().map(|entry| &entry.finding), options.fail_on_warning);
     let verdict =
         if evidence.is_none() && needs_evidence { by_findings.max(Readiness::Undecided) } else { by_findings };
     let doubtful = if part.is_some() { checks.doubtful_records(last_complete) } else { BTreeSet::new() };
@@ -186,7 +194,7 @@ pub(crate) fn how_to_ignore(series: &str, table: Option<&SeriesTable>) -> String
 }
 
 pub(crate) fn is_in_future(backup: &Backup, options: &AuditOptions) -> bool {
-    backup.start().is_some_and(|start| start.duration_since(options.restore_time) > CLOCK_TOLERANCE)
+    backup.start().is_some_and(|start| Deadline::is_in_future(start, options.restore_time))
 }
 
 fn finding(code: &'static Code, message: String) -> Finding {
@@ -198,30 +206,26 @@ fn explained(finding: Finding, why: &str, fix: &str) -> Finding {
     Finding { why: Some(why.to_owned()), fix: Some(fix.to_owned()), ..finding }
 }
 
-/// The reason why an incremental backup cannot be restored.
-enum BrokenChain<'a> {
-    NoFullBackup,
-    Link(&'a Backup),
-    /// An archive is missing before the one at this position.
-    Gap(usize),
-}
-
 /// Collects the findings about one series.
 struct Checks<'a> {
     name: &'a str,
     /// All backups, oldest first. Other fields refer to them by position.
     backups: &'a [Backup],
+    /// The same backups, as the judgement takes them.
+    runs: Vec<Run>,
     group: &'a Group<'a>,
     part: Option<PartContext<'a>>,
     age_limit: Option<AgeLimit>,
+    /// Whether nothing in the directory has a schedule or is recent.
+    lacks_recent_backup: bool,
     gaps: BTreeMap<usize, ChainGap>,
     schedule: Option<&'a Schedule>,
     records: &'a [ArchiveRecord],
     options: &'a AuditOptions,
     accepted: Acceptances<'a>,
-    sizes: Trend,
+    sizes: Declines,
     /// The number of keys in etcd.
-    keys: Trend,
+    keys: Declines,
     findings: Vec<SeriesFinding>,
 }
 
@@ -240,7 +244,9 @@ impl<'a> Checks<'a> {
         gaps.retain(|position, gap| {
             gap.event.as_ref().is_none_or(|event| !accepted.covers(event, backups[*position].start()))
         });
-        let checks = Self {
+        let mut checks = Self {
+            runs: Vec::new(),
+            lacks_recent_backup: false,
             name: &group.name,
             group,
             part,
@@ -256,12 +262,20 @@ impl<'a> Checks<'a> {
             records,
             options,
             accepted,
-            sizes: Trend::default(),
-            keys: Trend::default(),
+            sizes: Declines::default(),
+            keys: Declines::default(),
             findings: Vec::new(),
         };
-        let keys = checks.follow_keys(&|position| checks.is_accepted(ALL_LOSSES, position));
-        Self { sizes: checks.follow_sizes(), keys, ..checks }
+        checks.sizes = checks.follow_sizes();
+        checks.keys = checks.follow_keys(&|position| {
+            checks.is_accepted(ALL_LOSSES, position) || checks.was_accepted_by_backup(position)
+        });
+        checks.runs = (0..backups.len()).map(|position| checks.run_at(position)).collect();
+        checks
+    }
+
+    fn receipt(&self, backup: &Backup) -> Option<&'a ReceiptSummary> {
+        self.record(backup)?.receipt.as_ref()
     }
 
     fn record(&self, backup: &Backup) -> Option<&'a ArchiveRecord> {
@@ -299,14 +313,18 @@ impl<'a> Checks<'a> {
 
     fn check_newest(&mut self, position: usize, newest: &Backup, sign: Option<ClusterSign>) -> Option<Evidence> {
         let ordinary = self.check_not_cluster(sign);
-        let intact = self.check_condition(position, newest);
-        let size = self.check_size(position);
+        let judgement = self.judge(position);
+        let intact = self.check_condition(position, judgement.broken_chain);
+        self.check_successor(newest);
+        self.check_last_run(newest);
+        let size = self.check_size(position, &judgement);
+        self.report_torn_files(position, &judgement);
         self.check_size_ratio(position);
         // A file that could not be read at all has no size.
         if matches!(newest.condition, Condition::Unchecked(_)) && newest.bytes > 0 {
             self.check_file_size(newest);
         }
-        let recent = self.check_age(newest);
+        let recent = self.check_age(newest, judgement.age);
         self.report_unreadable(position);
         self.report_older_chains(newest);
         self.report_older_failures(position);
@@ -345,8 +363,8 @@ impl<'a> Checks<'a> {
         self.refuse(Finding { fix, ..finding(wrong_content, message) })
     }
 
-    fn check_condition(&mut self, position: usize, newest: &Backup) -> Option<Intact> {
-        if let Some(failure) = self.describe_failure(position, newest) {
+    fn check_condition(&mut self, position: usize, broken_chain: Option<BrokenChain>) -> Option<Intact> {
+        if let Some(failure) = self.describe_failure(position, broken_chain) {
             return self.refuse(failure);
         }
         if let Some(gap) = self.links(position).filter_map(|(link, _)| self.gap_before(link)).last() {
@@ -355,20 +373,28 @@ impl<'a> Checks<'a> {
         Some(Intact)
     }
 
-    /// Returns the reason why the chain that ends with `newest` cannot be restored.
-    fn describe_failure(&self, position: usize, newest: &Backup) -> Option<Finding> {
-        let name = newest.name();
-        let (subject, bad) = match self.chain(position).err()? {
+    /// Returns the reason why the chain that ends at `position` cannot be restored, if it is broken.
+    fn describe_failure(&self, position: usize, broken_chain: Option<BrokenChain>) -> Option<Finding> {
+        let newest = &self.backups[position];
+        let bad = match broken_chain? {
             BrokenChain::Gap(position) => return self.gap_before(position),
-            BrokenChain::Link(link) if link.path == newest.path => (name, link),
-            BrokenChain::Link(link) => (format!("{name} is incremental and needs {}, which", link.name()), link),
-            BrokenChain::NoFullBackup => return Some(self.no_full_backup(position, newest)),
+            BrokenChain::NoFullBackup(_) => return Some(self.no_full_backup(position, newest)),
+            BrokenChain::Link(link) => &self.backups[link],
+        };
+        let subject = match bad.path == newest.path {
+            true => newest.name(),
+            false => format!("{} is incremental and needs {}, which", newest.name(), bad.name()),
         };
         let is_of_duplicity = self.record(bad).is_some_and(|record| record.duplicity().is_some());
         let has_own_advice = bad.record.is_none() || is_of_duplicity || self.part.is_some();
         Some(match &bad.condition {
             Condition::Failed(problem) => Finding {
-                fix: if has_own_advice { problem.fix.clone() } else { None },
+                fix: match has_own_advice {
+                    true => problem.fix.clone(),
+                    false => {
+                        (bad.path != newest.path).then(|| "Repair that archive, or make a full backup.".to_owned())
+                    }
+                },
                 ..finding(&code::AUDIT_NEWEST_FAILED, format!("{subject} does not pass: {}", problem.reason))
             },
             Condition::Unchecked(problem) => Finding {
@@ -419,21 +445,8 @@ impl<'a> Checks<'a> {
     }
 
     /// Returns the position of the full backup that the one at `position` builds on, if the whole chain is intact.
-    fn chain(&self, position: usize) -> Result<usize, BrokenChain<'a>> {
-        for (position, backup) in self.links(position) {
-            if backup.is_deleted || backup.condition != Condition::Intact {
-                return Err(BrokenChain::Link(backup));
-            }
-            if !backup.is_incremental {
-                return Ok(position);
-            }
-            let is_accepted =
-                self.options.severities.get(&code::AUDIT_CHAIN_GAP).is_some_and(|set| set < Severity::Error);
-            if !is_accepted && self.gaps.get(&position).is_some_and(|gap| gap.is_error) {
-                return Err(BrokenChain::Gap(position));
-            }
-        }
-        Err(BrokenChain::NoFullBackup)
+    fn chain(&self, position: usize) -> Result<usize, BrokenChain> {
+        start_of_chain(&self.runs, position)
     }
 
     /// Whether the user has accepted a lasting finding, and every full backup since then `has_it`.
@@ -480,8 +493,7 @@ impl<'a> Checks<'a> {
     }
 
     fn report_other_machine(&mut self, newest: &Backup) {
-        let receipt = self.record(newest).and_then(|record| record.receipt.as_ref());
-        if let Some(other) = receipt.and_then(|receipt| receipt.competing_archive.as_ref()) {
+        if let Some(other) = self.receipt(newest).and_then(|receipt| receipt.competing_archive.as_ref()) {
             let (newest, other) = (newest.name(), escaped_short(other.as_bytes()));
             let message =
                 format!("{newest} is the newest backup, but {other} from another machine may have the current data");
@@ -546,11 +558,12 @@ impl<'a> Checks<'a> {
 
     /// Checks the age and the file size of a backup whose format veritar cannot read.
     fn check_unread(&mut self, position: usize, newest: &Backup) {
+        let judgement = self.judge(position);
         if newest.record.is_some() {
-            self.check_condition(position, newest);
+            self.check_condition(position, judgement.broken_chain);
         }
         self.report_older_failures(position);
-        if self.check_age(newest).is_some() {
+        if self.check_age(newest, judgement.age).is_some() {
             self.report_missed();
         }
         self.check_file_size(newest);

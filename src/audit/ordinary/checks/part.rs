@@ -8,12 +8,13 @@ use jiff::Timestamp;
 use veritar_core::Finding;
 use veritar_core::code::{self, Code, Severity};
 use veritar_history::cluster::PartKind;
+use veritar_history::document::routine;
 use veritar_history::{AgeOrigin, BackupTime, Loss};
 
 use super::{Backup, Checks, Condition, finding};
 use crate::losses::Censuses;
 use crate::older::unchecked_note;
-use crate::ordinary::trends::{self, Trend};
+use crate::ordinary::trends::{self, Declines};
 use crate::policy::exceeded_age_rules;
 
 /// Each code of a series that a part reports under another code, with that code.
@@ -22,9 +23,6 @@ const CODES_OF_PARTS: [(&Code, &Code); 3] = [
     (&code::AUDIT_NEWEST_UNCHECKED, &code::AUDIT_NEWER_UNDECIDED),
     (&code::AUDIT_NEWEST_SHRUNK, &code::AUDIT_SHRUNK),
 ];
-
-/// The tables of DTR that `--ignore-scan-data` and `--ignore-events-table` leave empty.
-const TEMPORARY_TABLES: [&str; 4] = ["scanned_images", "scanned_layers", "layer_vuln_overrides", "events"];
 
 /// The facts about the rest of the cluster that the checks of a part's series need.
 #[derive(Clone, Copy)]
@@ -71,7 +69,9 @@ impl<'a> Checks<'a> {
         self.report_unreadable(position);
         self.report_older_failures(position);
 
-        let failure = self.describe_failure(position, &backups[position]).or(backups[position].describe_breach());
+        self.check_successor(&backups[position]);
+        let broken_chain = self.judge(position).broken_chain;
+        let failure = self.describe_failure(position, broken_chain).or(backups[position].describe_breach());
         let is_lowered = failure.is_some_and(|failure| self.add(failure));
         if is_lowered {
             // The verdict then rests on an older backup, so that one must be recent and of the usual size.
@@ -79,9 +79,11 @@ impl<'a> Checks<'a> {
         }
 
         let newest = &backups[position];
-        self.check_size(position);
+        let judgement = self.judge(position);
+        self.check_size(position, &judgement);
         self.check_size_ratio(position);
-        if self.check_age(newest).is_some() {
+        self.report_torn_files(position, &judgement);
+        if self.check_age(newest, judgement.age).is_some() {
             self.report_missed();
         }
         self.report_other_machine(newest);
@@ -105,40 +107,25 @@ impl<'a> Checks<'a> {
         (self.may_shrink() && has_successor) || (self.is_part(PartKind::Ucp) && self.is_upgrade(position))
     }
 
-    /// Whether the backup at `position` has left out temporary tables. `veritar backup` takes that for a shrinkage.
-    pub(super) fn omits_temporary_tables(&self, position: usize) -> bool {
-        let previous = self.backups[..position].iter().rfind(|backup| backup.is_comparable);
-        previous.is_some_and(|previous| previous.temporary_bytes > self.backups[position].temporary_bytes)
-    }
-
     /// Whether the backup at `position` is the first of another version of the product.
     fn is_upgrade(&self, position: usize) -> bool {
-        let version = |backup: &Backup| {
-            let record = self.record(backup)?;
-            Some((record.version(), &record.rules.first()?.id))
-        };
         let previous = self.backups[..position].iter().rfind(|backup| backup.is_comparable);
-        previous.is_some_and(|previous| version(previous) != version(&self.backups[position]))
+        let records = previous.and_then(|previous| self.record(previous)).zip(self.record(&self.backups[position]));
+        records.is_some_and(|(earlier, later)| routine::is_upgrade(earlier, later))
     }
 
     /// Whether an item that is gone belongs to the product instead of its users, and is expected to go.
     pub(super) fn is_routine_loss(&self, loss: &Loss) -> bool {
-        if self.is_part(PartKind::Dtr) && is_temporary_table(&loss.name) {
-            return true;
-        }
-        if self.part.is_none() || loss.object.is_some() {
-            return false;
-        }
-
-        // The products change their layouts between versions.
+        let Some(part) = self.group.part else { return false };
         let is_first_without = |backup: &Backup| backup.is_comparable && backup.start() > Some(loss.last.time);
-        self.backups.iter().position(is_first_without).is_some_and(|position| self.is_upgrade(position))
+        let first_without = self.backups.iter().position(is_first_without);
+        routine::is_routine_loss(part, loss, first_without.is_some_and(|position| self.is_upgrade(position)))
     }
 
     /// Follows the number of keys in UCP's etcd, whose file keeps its size when keys are deleted.
-    pub(super) fn follow_keys(&self, is_accepted: trends::AcceptedDrops<'_>) -> Trend {
-        let keys = |backup: &Backup| self.record(backup)?.captured("etcd_keys")?.parse().ok();
-        if self.is_part(PartKind::Ucp) { trends::counts(self.backups, &keys, is_accepted) } else { Trend::default() }
+    pub(super) fn follow_keys(&self, is_accepted: trends::AcceptedDrops<'_>) -> Declines {
+        let keys = |backup: &Backup| routine::etcd_keys(self.record(backup)?);
+        if self.is_part(PartKind::Ucp) { trends::counts(self.backups, &keys, is_accepted) } else { Declines::default() }
     }
 
     /// Reports a shrinkage that healthy backups can have too. It never changes the choice of the archive.
@@ -182,16 +169,10 @@ impl<'a> Checks<'a> {
     }
 }
 
-fn is_temporary_table(item: &str) -> bool {
-    let Some((_, table)) = item.rsplit_once("rethink/") else { return false };
-    TEMPORARY_TABLES.contains(&table)
-}
-
 /// Records how much of each backup of DTR's metadata is in temporary tables.
 pub(super) fn measure_temporary_tables(backups: &mut [Backup], censuses: Censuses<'_>) {
     for backup in backups.iter_mut().filter(|backup| backup.is_comparable) {
         let Some(census) = backup.record.and_then(censuses) else { continue };
-        let tables = census.items.iter().filter(|(name, item)| is_temporary_table(name) && !item.is_volatile);
-        backup.temporary_bytes = tables.fold(0, |sum, (_, item)| sum.saturating_add(item.bytes));
+        backup.temporary_bytes = routine::temporary_bytes(&census);
     }
 }

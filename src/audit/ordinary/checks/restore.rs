@@ -4,16 +4,19 @@ use std::collections::BTreeSet;
 
 use jiff::Timestamp;
 use veritar_core::code::{self, Code, Severity};
+use veritar_history::judgement::Fault;
 
 use super::{Backup, Checks, is_in_future};
 
 impl Checks<'_> {
-    /// Returns the positions of the archives that restore the newest good backup.
-    pub(super) fn choose_restore(&self) -> Vec<usize> {
+    /// Returns the positions of the archives that restore the newest good backup. `last_readable` is the time of the
+    /// last backup before ransomware has encrypted everything.
+    pub(super) fn choose_restore(&self, last_readable: Option<Timestamp>) -> Vec<usize> {
         let mut candidates = Vec::new();
         for (position, backup) in self.backups.iter().enumerate().rev() {
             let Ok(full) = self.chain(position) else { continue };
-            let is_doubtful = self.is_doubtful(position, full);
+            let is_encrypted = last_readable.is_some() && backup.start() > last_readable;
+            let is_doubtful = is_encrypted || self.is_doubtful(position, full);
             candidates.push(((is_doubtful, backup.breach.is_some()), position));
             if !is_doubtful && backup.breach.is_none() {
                 break;
@@ -40,7 +43,8 @@ impl Checks<'_> {
     /// Whether a restore should avoid the backup at `position`, whose chain begins at `full`, even if it is intact.
     fn is_doubtful(&self, position: usize, full: usize) -> bool {
         let backup = &self.backups[position];
-        let has_shrunk = self.is_error(&code::AUDIT_NEWEST_SHRUNK) && self.has_lost_data(full);
+        let is_small = self.runs[full].faults.iter().any(|fault| matches!(fault, Fault::Shrunk(..)));
+        let has_shrunk = is_small && self.is_error(&code::AUDIT_NEWEST_SHRUNK);
         let has_failed = self.is_error(&code::AUDIT_REHEARSAL_FAILED) && self.has_failed_rehearsal(backup);
         has_shrunk || has_failed || is_in_future(backup, self.options)
     }

@@ -1,15 +1,18 @@
 //! Compares the size and the compression of the newest backup with those of the earlier ones.
 
-use veritar_core::{Finding, code, counted, human_bytes};
+use veritar_core::{Finding, code, human_bytes};
+use veritar_history::Shrinkage;
 use veritar_history::cluster::PartKind;
 use veritar_history::document::ArchiveRecord;
 
+use veritar_history::judgement::{Fault, Judgement, Quantity};
+
 use super::{Backup, Checks, UsualSize, explained, finding};
 use crate::acceptance::ALL_LOSSES;
-use crate::ordinary::trends::{self, Decline, PERCENT, Trend};
+use crate::ordinary::trends::{self, Decline, Declines, PERCENT};
 
 impl Checks<'_> {
-    pub(super) fn follow_sizes(&self) -> Trend {
+    pub(super) fn follow_sizes(&self) -> Declines {
         let is_accepted = |position| {
             self.is_accepted(ALL_LOSSES, position)
                 || self.was_accepted_by_backup(position)
@@ -20,7 +23,7 @@ impl Checks<'_> {
         let is_sample = |backup: &Backup| {
             self.part.is_none() || self.record(backup).is_some_and(|record| record.packaging().is_encrypted())
         };
-        sizes.declines.extend(
+        sizes.at.extend(
             trends::file_size_of_first(self.backups, &is_sample).filter(|(position, _)| !is_accepted(*position)),
         );
         sizes
@@ -43,70 +46,43 @@ impl Checks<'_> {
         previous.and_then(|backup| self.record(backup)?.receipt.as_ref()?.accepted_shrinkage) != Some(accepted)
     }
 
-    /// Returns the decline of a full backup, if it is much smaller than usual.
-    fn shrinkage(&self, position: usize) -> Option<Decline> {
-        if let Some(decline) = self.sizes.declines.get(&position) {
-            return Some(*decline);
+    /// Returns the drop of a full backup that is much smaller than usual.
+    pub(super) fn shrinkage(&self, position: usize) -> Option<Shrinkage> {
+        let recorded = self.receipt(&self.backups[position]).and_then(|receipt| receipt.shrinkage.as_deref());
+        self.drop_at(position, recorded.filter(|_| !self.may_shrink()), &self.sizes)
+    }
+
+    /// Like [`Self::shrinkage`], for the keys in etcd.
+    pub(super) fn key_shrinkage(&self, position: usize) -> Option<Shrinkage> {
+        let recorded = self.receipt(&self.backups[position]).and_then(|receipt| receipt.key_shrinkage.as_deref());
+        self.drop_at(position, recorded, &self.keys)
+    }
+
+    /// The `recorded` drop comes first, because a receipt also knows the backups that retention has deleted.
+    fn drop_at(&self, position: usize, recorded: Option<&Shrinkage>, own: &Declines) -> Option<Shrinkage> {
+        let mut later = self.backups[position..].iter().filter_map(|backup| self.receipt(backup)?.accepted_shrinkage);
+        match recorded {
+            Some(recorded) if later.any(|accepted| Some(accepted) == recorded.since) => None,
+            Some(recorded) => (!self.accepted.covers(ALL_LOSSES, recorded.since)).then_some(*recorded),
+            None => own.at.get(&position).map(|decline| decline.shrinkage),
         }
-        // The receipt also knows the sizes of the backups that retention has deleted.
-        let receipt = |position: usize| self.record(&self.backups[position])?.receipt.as_ref();
-        let content_bytes = self.backups[position].content_bytes?;
-        let (value, usual) = (receipt(position)?.shrank_to.unwrap_or(content_bytes), receipt(position)?.shrank_from?);
-        let full = (0..=position)
-            .rev()
-            .filter(|other| self.backups[*other].is_comparable && !self.backups[*other].is_incremental);
-        let size = self.backups[position].size()?;
-        let is_as_small = |other: &usize| {
-            let has_shrunk_since =
-                self.backups[*other].size().is_none_or(|earlier| size.change_since(earlier).shrinkage().is_some());
-            !has_shrunk_since && receipt(*other).is_none_or(|other| other.shrank_from.is_some())
-        };
-        let low: Vec<usize> = full.take_while(is_as_small).collect();
-        let first_low = low.last().copied().unwrap_or(position);
-        let decline = Decline { value, usual, last_usual: first_low.saturating_sub(1), first_low };
-        let is_accepted = low.iter().any(|position| self.is_accepted(ALL_LOSSES, *position));
-        let is_explained = self.begins_new_size(first_low) || self.omits_temporary_tables(first_low);
-        (!is_accepted && !is_explained).then_some(decline)
     }
 
-    /// Whether the full backup at `position` has so little data that a restore should avoid it.
-    pub(super) fn has_lost_data(&self, position: usize) -> bool {
-        let has_shrunk = !self.may_shrink() && self.shrinkage(position).is_some();
-        has_shrunk || self.may_lack_old_files(position) || self.keys.declines.contains_key(&position)
-    }
-
-    /// Whether `veritar backup` took the archive for a possible increment, and the user has not said what it is.
-    fn may_lack_old_files(&self, position: usize) -> bool {
-        let backup = &self.backups[position];
-        let receipt = self.record(backup).and_then(|record| record.receipt.as_ref());
-        backup.has_only_new_files
-            && receipt.is_some_and(|receipt| receipt.looks_incremental)
-            && !self.is_accepted(ALL_LOSSES, position)
-    }
-
-    /// Checks the size of the newest full backup. Without an intact one, [`Self::check_condition`] has reported an
+    /// Reports the size of the newest full backup. Without an intact one, [`Self::check_condition`] has reported an
     /// error.
-    pub(super) fn check_size(&mut self, newest: usize) -> Option<UsualSize> {
+    pub(super) fn check_size(&mut self, newest: usize, judgement: &Judgement) -> Option<UsualSize> {
         let position = self.chain(newest).ok()?;
         let full = self.backups.get(position)?;
-        let compare =
-            |size, usual| format!("{} has {} of data, usually {}", full.name(), human_bytes(size), human_bytes(usual));
-        if let Some(Decline { value, usual, first_low, .. }) = self.shrinkage(position) {
-            if self.may_shrink() {
-                self.warn_of_shrinkage(compare(value, usual));
-                return Some(UsualSize);
+        let describe = |shrinkage| Fault::Shrunk(Quantity::Bytes, shrinkage).describe(&full.name());
+
+        for (_, fault) in &judgement.faults {
+            if let Fault::Shrunk(_, shrinkage) = fault {
+                return self.report_shrinkage(finding(fault.code(), fault.describe(&full.name())), shrinkage);
             }
-            return self.report_shrinkage(finding(&code::AUDIT_NEWEST_SHRUNK, compare(value, usual)), first_low);
         }
-
-        if let Some(Decline { value, usual, first_low, .. }) = self.keys.declines.get(&position).copied() {
-            let message = format!("{} has {} in etcd, usually {usual}", full.name(), counted(value, "key"));
-            return self.report_shrinkage(finding(&code::AUDIT_NEWEST_SHRUNK, message), first_low);
-        }
-
-        if self.may_lack_old_files(position) {
-            let message = format!("{} lacks the old files of the last full backup", full.name());
-            return self.report_shrinkage(finding(&code::AUDIT_NEWEST_SHRUNK, message), position);
+        if let Some(harmless) = self.shrinkage(position) {
+            self.warn_of_shrinkage(describe(harmless));
+            return Some(UsualSize);
         }
 
         let size = full.size()?;
@@ -114,26 +90,30 @@ impl Checks<'_> {
             && let Some(larger) = self.backups.get(decline.last_usual).filter(|larger| !larger.is_deleted)
             && let Some((size, _)) = larger.size().and_then(|earlier| size.change_since(earlier).shrinkage())
         {
-            let message = format!("{} up to {}", compare(size, decline.usual), larger.name());
-            self.add_routine(finding(&code::AUDIT_SHRUNK, message));
+            let message = describe(Shrinkage::once(size, decline.shrinkage.usual, None));
+            self.add_routine(finding(&code::AUDIT_SHRUNK, format!("{message} up to {}", larger.name())));
         }
         Some(UsualSize)
     }
 
-    fn report_shrinkage(&mut self, finding: Finding, first_low: usize) -> Option<UsualSize> {
-        let first = &self.backups[first_low];
-        let condition = format!("all that {} lacks was deleted on purpose", first.name());
-        self.add(self.accepted.offer(finding, &condition, ALL_LOSSES, first.start())).then_some(UsualSize)
+    fn report_shrinkage(&mut self, finding: Finding, shrinkage: &Shrinkage) -> Option<UsualSize> {
+        let is_first = |backup: &&Backup| {
+            backup.start().map(|start| start.as_second()) == shrinkage.since.map(|since| since.as_second())
+        };
+        let first = self.backups.iter().find(is_first).map_or_else(|| "the backup".to_owned(), Backup::name);
+        let condition = format!("all that {first} lacks was deleted on purpose");
+        self.add(self.accepted.offer(finding, &condition, ALL_LOSSES, shrinkage.since)).then_some(UsualSize)
     }
 
     /// Compares the size of a file whose content is unknown with that of the earlier ones.
     pub(super) fn check_file_size(&mut self, newest: &Backup) {
         let decline = trends::file_size_of_newest(self.backups, &|position| self.is_accepted(ALL_LOSSES, position));
-        if let Some(Decline { value, usual, first_low, .. }) = decline {
+        if let Some(Decline { shrinkage, .. }) = decline {
+            let Shrinkage { value, usual, .. } = shrinkage;
             let message = format!("{} has {}, usually {}", newest.name(), human_bytes(value), human_bytes(usual));
             let why = "The file may be truncated or empty. veritar could not read its content.";
             let fix = "Check it with the program that wrote it.";
-            self.report_shrinkage(explained(finding(&code::AUDIT_NEWEST_SHRUNK, message), why, fix), first_low);
+            self.report_shrinkage(explained(finding(&code::AUDIT_NEWEST_SHRUNK, message), why, fix), &shrinkage);
         }
     }
 
@@ -147,14 +127,17 @@ impl Checks<'_> {
         let ratios = trends::ratios(self.backups, record, self.records, &is_accepted);
         // Small incremental backups have no ratio, so the decline may be that of an earlier link in the chain.
         let first = self.chain(position).unwrap_or(position);
-        let Some((found_in, decline)) = ratios.declines.range(first..=position).next_back() else { return };
+        let Some((found_in, decline)) = ratios.at.range(first..=position).next_back() else { return };
         let name = self.backups.get(*found_in).unwrap_or(newest).name();
         let ratio = |percent: u64| format!("{}.{}:1", percent / PERCENT, percent % PERCENT / 10);
         let last_usual = self.backups.get(decline.last_usual).filter(|backup| !backup.is_deleted);
         let last_usual =
             last_usual.map(|backup| format!("; the last usual backup is {}", backup.name())).unwrap_or_default();
-        let message =
-            format!("{name} is compressed {}, usually {}{last_usual}", ratio(decline.value), ratio(decline.usual));
+        let message = format!(
+            "{name} is compressed {}, usually {}{last_usual}",
+            ratio(decline.shrinkage.value),
+            ratio(decline.shrinkage.usual)
+        );
         let (warning, since) = (finding(&code::AUDIT_INCOMPRESSIBLE, message), self.backups[decline.first_low].start());
         self.add(self.accepted.offer(warning, "the files are sound", event, since));
     }

@@ -138,13 +138,14 @@ pub(super) fn run(args: &AllArgs, config: Option<&Path>) -> Result<Exit, CliErro
     let titles: Vec<String> = backups.iter().map(|backup| backup.title.clone()).collect();
     let backup_notifiers: Vec<Arc<Notifier>> = backups.iter().map(|backup| Arc::clone(&backup.notifier)).collect();
     for (index, PlannedBackup { title, prepared, notifier: backup_notifier, .. }) in backups.into_iter().enumerate() {
-        if (exit != Exit::Pass && !args.keep_going) || signals.received().is_some() {
+        let has_failed = results.iter().any(|result| !result.is_success());
+        if (has_failed && !args.keep_going) || signals.received().is_some() {
             not_run.push(title);
         } else {
             backup_notifier.start(&signals);
             let result = prepared.run(&signals, &[Arc::clone(&backup_notifier), Arc::clone(&notifier)]);
             let mut end = RunEnd::of(&result, super::exit_code(&result, &signals));
-            if end.exit != Exit::Pass && !args.keep_going {
+            if !result.is_success() && !args.keep_going {
                 end.add_skipped(&titles[index + 1..]);
             }
             backup_notifier.finish(&end);
@@ -156,6 +157,8 @@ pub(super) fn run(args: &AllArgs, config: Option<&Path>) -> Result<Exit, CliErro
             exit = exit.worse(end.exit);
             if !result.is_success() {
                 failures += &format!("; {title} failed: {}", escaped_message(&show::reason(&result)));
+            } else if !result.is_flawless() {
+                failures += &format!("; {title}: {}", escaped_message(&show::reason(&result)));
             }
             results.push(result);
         }
@@ -394,7 +397,7 @@ fn text(
         results.len()
     );
     let mut out = format!("{verdict}\n").into_bytes();
-    let is_problem = |result: &BackupResult| !result.is_success() || !result.receipt.new_warnings.is_empty();
+    let is_problem = |result: &BackupResult| !result.is_flawless() || !result.receipt.new_warnings.is_empty();
     for result in results.iter().filter(|result| !quiet || exit == Exit::Pass || is_problem(result)) {
         // Writing to memory cannot fail.
         let _ = show::result_text(&mut TextOutput::new(&mut out, width), result, verbose, None);

@@ -13,7 +13,7 @@ use veritar_report::{
 use veritar_rule::ARCHIVE_ONLY;
 use veritar_verify::{Verdict, Verification};
 
-use super::show::{failed_file_label, is_receipt, overall, summary};
+use super::show::{failed_file_label, is_among_problems, is_receipt, overall, problems_of_published, summary};
 
 /// The number of terminal rows for a successful backup. Warnings that do not fit are only counted.
 const MAX_ROWS: usize = 6;
@@ -28,7 +28,7 @@ pub(super) fn write_result(
     last_message: Option<&str>,
 ) -> io::Result<()> {
     match &result.published {
-        Some(published) if result.errors.is_empty() => {
+        Some(published) if result.is_flawless() => {
             let mut text = Vec::new();
             write_success(&mut TextOutput::new(&mut text, Some(width)), result, published)?;
             out.write_all(&text)?;
@@ -115,7 +115,7 @@ fn write_failure(out: &mut dyn TextWriter, result: &BackupResult, last_message: 
         (Some(BackupError::Command(error)), _) if result.published.is_none() && !error.may_be_running() => {
             write_command_failure(out, result, error, last_message)?;
         }
-        (None, Some(outcome)) => {
+        (None, Some(outcome)) if result.published.is_none() => {
             // The suggested commands must name the file that exists.
             let mut outcome = outcome.clone();
             if let Some(kept) = result.failed_file.as_ref().filter(|path| !is_receipt(path)) {
@@ -131,6 +131,9 @@ fn write_failure(out: &mut dyn TextWriter, result: &BackupResult, last_message: 
         // After an error such as a failed command, the findings only say that the archive is incomplete.
         _ => writeln!(out, "{} {}", styled_verdict(overall(result)), escaped_message(&summary(result)))?,
     }
+    for problem in problems_of_published(result).skip(result.errors.is_empty().into()) {
+        writeln!(out, "error: {}", escaped_message(&problem))?;
+    }
     for error in result.errors.iter().skip(1) {
         writeln!(out, "error: {}", escaped_message(&error.to_string()))?;
     }
@@ -139,7 +142,8 @@ fn write_failure(out: &mut dyn TextWriter, result: &BackupResult, last_message: 
         write_row(out, failed_file_label(path), escaped_path(path))?;
     }
     write_deleted(out, result)?;
-    result.receipt.warnings.iter().try_for_each(|warning| writeln!(out, "{WARNING_LABEL}{}", escaped_message(warning)))
+    let mut warnings = result.receipt.warnings.iter().filter(|warning| !is_among_problems(result, warning));
+    warnings.try_for_each(|warning| writeln!(out, "{WARNING_LABEL}{}", escaped_message(warning)))
 }
 
 /// Writes how a command failed. The end of its standard error is left out if the terminal has just shown it.

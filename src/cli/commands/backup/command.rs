@@ -36,8 +36,8 @@ pub(super) struct CommandArgs {
     /// File or directory to back up
     ///
     /// You can also give a command that writes to this path. veritar then runs the command first, and backs up the path
-    /// instead of the command's standard output. If the command created the path, veritar deletes the path after the
-    /// backup.
+    /// instead of the command's standard output. If the command created the path, veritar deletes the path once an
+    /// archive has all of it.
     #[arg(long, value_name = "PATH")]
     path: Option<PathBuf>,
     #[command(flatten)]
@@ -57,11 +57,11 @@ pub(super) struct CommandArgs {
     suffix: Option<String>,
     /// State whether the backup is full or incremental
     ///
-    /// A backup is full unless this option, tar's --newer or tar's snapshot file say otherwise. Retention keeps all
-    /// archives that an increment needs, back to the last full backup. If a script makes both kinds, call it from two
-    /// backups with the same --name. `full` never overrules --newer or a snapshot file.
-    #[arg(long, value_name = "LEVEL")]
-    #[arg(hide_short_help = true)]
+    /// An archive replaces older ones only if it is stated or proved to be full. A dump, a database file and the output
+    /// of tar itself need no option; the output of a script does. Retention keeps all archives that an increment needs.
+    /// If a script makes both kinds, call it from two backups with the same --name. `full` never overrules tar's
+    /// --newer or snapshot file.
+    #[arg(long, value_name = "LEVEL", hide_possible_values = true)]
     level: Option<StatedLevel>,
     /// File to pass to the command on standard input
     ///

@@ -251,7 +251,7 @@ fn opening_of_archive(common: &CommonArgs) -> Opening {
 
 fn exit_code(result: &BackupResult, signals: &Signals) -> Exit {
     if result.is_success() {
-        return Exit::Pass;
+        return show::overall(result).into();
     }
     if result.errors.iter().any(BackupError::is_stopped)
         && let Some(signal) = signals.received()

@@ -25,7 +25,7 @@ use crate::cli::terminal::output;
 /// `last_message` is the last progress message on the terminal, which is not repeated.
 pub(super) fn result(result: &BackupResult, common: &CommonArgs, last_message: Option<&str>) -> Result<(), CliError> {
     let written = match common.format {
-        ReportFormat::Text if common.effort.quiet && result.is_success() => match &result.receipt.new_warnings[..] {
+        ReportFormat::Text if common.effort.quiet && result.is_flawless() => match &result.receipt.new_warnings[..] {
             [] => Ok(()),
             _ => new_warnings(&mut output::standard(), result),
         },
@@ -98,8 +98,11 @@ fn write_details(out: &mut dyn TextWriter, result: &BackupResult, verbose: bool)
         write_row(out, "deleted", escaped_path(path))?;
     }
 
-    for warning in &result.receipt.warnings {
+    for warning in result.receipt.warnings.iter().filter(|warning| !is_among_problems(result, warning)) {
         writeln!(out, "warning: {}", escaped_message(warning))?;
+    }
+    for problem in problems_of_published(result).skip(result.errors.is_empty().into()) {
+        writeln!(out, "error: {}", escaped_message(&problem))?;
     }
     // The summary always contains the first error. Without an archive, that error is not repeated here. With a
     // published archive, all errors are listed, so the first one appears in both places.
@@ -135,7 +138,11 @@ pub(super) fn overall(result: &BackupResult) -> Overall {
         return Overall::Error;
     }
     if result.published.is_some() {
-        return Overall::Pass;
+        return match (result.objections.first(), &result.level_advice) {
+            (Some(_), _) => Overall::Fail,
+            (None, Some(_)) => Overall::Error,
+            (None, None) => Overall::Pass,
+        };
     }
     match result.outcome.as_ref().map(|outcome| outcome.verdict) {
         Some(Verdict::Fail) => Overall::Fail,
@@ -146,7 +153,7 @@ pub(super) fn overall(result: &BackupResult) -> Overall {
 
 pub(super) fn summary(result: &BackupResult) -> String {
     match &result.published {
-        Some(published) if result.errors.is_empty() => {
+        Some(published) if result.is_flawless() => {
             let warning = result.receipt.new_warnings.first();
             let warning = warning.map_or_else(String::new, |warning| format!("; new warning: {warning}"));
             format!("{}: verified and published, {} bytes{warning}", escaped_path(&published.archive), published.bytes)
@@ -162,10 +169,28 @@ pub(super) fn summary(result: &BackupResult) -> String {
     }
 }
 
-/// Says why a backup has failed.
+/// Returns what the user must see to although the archive was published.
+pub(super) fn problems_of_published(result: &BackupResult) -> impl Iterator<Item = String> {
+    /// The receipt and `veritar status` list all lost items.
+    const MAX_OBJECTIONS: usize = 10;
+    let objections = result.objections.iter().take(MAX_OBJECTIONS);
+    let problems = objections.map(|objection| format!("not ready to restore: {}", objection.message));
+    problems.chain(result.level_advice.clone()).filter(|_| result.published.is_some())
+}
+
+/// Whether one of those problems already says what `warning` does, or offers the same option.
+pub(super) fn is_among_problems(result: &BackupResult, warning: &str) -> bool {
+    let option = warning.split('`').find(|text| text.starts_with("--accept-loss"));
+    problems_of_published(result).any(|problem| problem.contains(option.unwrap_or(warning)))
+}
+
+/// Says why a backup has failed, or needs attention.
 pub(super) fn reason(result: &BackupResult) -> String {
     if let Some(error) = result.errors.first() {
         return error.to_string();
+    }
+    if let Some(problem) = problems_of_published(result).next() {
+        return problem;
     }
     let worst = result.outcome.as_deref().and_then(deciding_finding);
     format!("verification did not pass{}", worst.map(|finding| format!(": {}", finding.message)).unwrap_or_default())

@@ -10,7 +10,7 @@ use serde::{Deserialize, Serialize};
 use veritar_core::{DirectoryRole, SkippedCheck, base_name_str, directory_role, name_words};
 
 use super::hash;
-use crate::census::place::stable_path;
+use crate::census::place::{Place, stable_path};
 
 /// The list has at most this many files, apart from watched ones. Those nearest to the top come first.
 const MAX_FILES: usize = 16_384;
@@ -230,8 +230,19 @@ pub(super) fn has_essential_name(name: &[u8]) -> bool {
     }
 }
 
+/// Whether a file with a private key, which has this size and is in `place`, is worth watching.
+pub(in crate::census) fn may_be_own_key(place: &Place, bytes: u64) -> bool {
+    /// A larger file with a private key is a dump, a log or a document.
+    const MAX_KEY_BYTES: u64 = 16 << 10;
+    bytes <= MAX_KEY_BYTES && has_own_files(place)
+}
+
+pub(super) fn has_own_files(place: &Place) -> bool {
+    !place.innermost().is_volatile() && !has_foreign_files(place.name())
+}
+
 /// Whether updates and users add and remove the files of this directory, whatever their names.
-pub(super) fn has_foreign_files(directory: &str) -> bool {
+fn has_foreign_files(directory: &str) -> bool {
     use DirectoryRole::{Application, Foreign, HashedData, Uploads};
     // `/media` and `/usr` are directories of the system.
     let below_system = directory.strip_prefix("media/").unwrap_or(directory);

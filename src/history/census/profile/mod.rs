@@ -13,6 +13,7 @@ mod taker;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
+pub(super) use essentials::may_be_own_key;
 pub use essentials::{EssentialFile, Essentials, FileVersion, HashedPath};
 pub use sample::{Overlap, Sample, SampledFile};
 pub use taker::ProfileTaker;

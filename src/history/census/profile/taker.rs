@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use veritar_archive::FileName;
 use veritar_core::{Entry, EntryKind, base_name, base_name_str, clipped_path, known_size, normalized, parent_path};
 
-use super::essentials::{EssentialReason, Essentials, has_essential_name, has_foreign_files};
+use super::essentials::{EssentialReason, Essentials, has_essential_name, has_own_files, may_be_own_key};
 use super::{FileVersion, Profile, ProfileDirectory, ProfileLink, SampledFile, hash};
 use crate::census::names::stable_name;
 use crate::census::place::{Place, joined, stable_path};
@@ -18,9 +18,6 @@ const MAX_DIRECTORIES: usize = 24;
 /// An archive with at most this many files has little else than its links.
 const FEW_FILES: usize = 4;
 const MAX_LINKS: usize = 3;
-
-/// A larger file with a private key is a dump, a log or a document.
-const MAX_KEY_BYTES: u64 = 16 << 10;
 
 /// The depth of a directory, and the hash of its path.
 type DirectoryKey = (usize, u32);
@@ -78,7 +75,7 @@ impl ProfileTaker {
 
     /// Says that the current file has a private key.
     pub fn add_key(&mut self, path: &[u8]) {
-        if self.version.is_some_and(|version| version.bytes <= MAX_KEY_BYTES) && self.has_own_files() {
+        if self.version.is_some_and(|version| may_be_own_key(&self.place, version.bytes)) {
             self.add_essential(base_name(&normalized(path)), self.version, EssentialReason::Content);
         }
     }
@@ -145,16 +142,11 @@ impl ProfileTaker {
             return;
         }
         self.move_to(parent_path(path));
-        if is_named_so && self.has_own_files() {
+        if is_named_so && has_own_files(&self.place) {
             self.add_essential(name, version, EssentialReason::Name);
         } else if may_be_watched {
             self.add_essential(name, version, EssentialReason::Watched);
         }
-    }
-
-    /// Whether keys and settings in the current directory are the user's own.
-    fn has_own_files(&self) -> bool {
-        !self.place.innermost().is_volatile() && !has_foreign_files(self.place.name())
     }
 
     fn add_essential(&mut self, name: &[u8], version: Option<FileVersion>, reason: EssentialReason) {

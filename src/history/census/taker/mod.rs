@@ -1,9 +1,10 @@
 //! Adds up the members of an archive while they are read, in bounded memory.
 
+mod empty;
 mod named;
 mod unreadable;
 
-use std::collections::{BTreeMap, HashMap};
+use std::collections::{BTreeMap, BTreeSet, HashMap};
 
 use veritar_core::{TableSizes, base_name, normalized, split_path};
 
@@ -11,10 +12,13 @@ use super::database::DatabaseSize;
 use super::fingerprint::Fingerprint;
 use super::items::{Census, Item, ItemKind};
 use super::names::{is_archive_name, is_database_name, is_spare_copy, may_hold_items, stable_file_name};
-use super::place::{Place, joined};
-use super::roles::{Role, is_volatile_database, is_volatile_file};
+use super::place::{Place, joined, stable_path};
+use super::profile::may_be_own_key;
+use super::roles::{Role, is_purged, is_volatile_database, is_volatile_file};
 use super::selection::{MAX_NAME_BYTES, Selections};
 use super::sketch::short_hash;
+use empty::EmptyDirectories;
+pub(super) use empty::MAX_EMPTY_ITEMS;
 use named::NamedPaths;
 use unreadable::UnreadableMember;
 
@@ -26,6 +30,9 @@ const MAX_COPIES: usize = 1 << 16;
 
 /// A small SQLite file is unimportant only in a backup that has at least this many.
 const MANY_FILES: usize = 5;
+
+/// If a backup has more private keys, they count like other files.
+const MAX_KEYS: usize = 4096;
 
 /// Builds a [`Census`].
 #[derive(Debug, Default)]
@@ -42,6 +49,10 @@ pub struct CensusTaker {
     unreadable: BTreeMap<String, UnreadableMember>,
     /// The first small SQLite files.
     small_files: Vec<String>,
+    empty_directories: EmptyDirectories,
+    /// The empty directories and tables inside members.
+    inner_empty: BTreeSet<String>,
+    keys: BTreeMap<String, Item>,
     volatile_bytes: u64,
     is_incremental: bool,
     takes_fingerprints: bool,
@@ -63,9 +74,40 @@ impl CensusTaker {
         self.named = (!paths.is_empty()).then(|| Box::new(NamedPaths::new(paths)));
     }
 
+    /// Adds a directory.
+    pub fn add_directory(&mut self, path: &[u8]) {
+        self.empty_directories.add_directory(&normalized(path));
+    }
+
+    /// Says that the file which was added last [looks encrypted](super::is_scrambled).
+    pub fn add_scrambled(&mut self, path: &[u8]) {
+        let path = normalized(path);
+        if let Some(named) = &mut self.named {
+            named.add_scrambled(&path);
+        }
+        let (directory, name) = split_path(&path);
+        if let Some(files) = self.pending.get_mut(directory).filter(|_| !is_volatile_file(name)) {
+            files.scrambled += 1;
+        }
+    }
+
+    /// Says that a file has a private key. Only the census of `veritar backup` lists keys, because its names are not
+    /// stored in plain text.
+    pub fn add_key(&mut self, path: &[u8], bytes: u64) {
+        if !self.takes_fingerprints || self.keys.len() > MAX_KEYS || path.len() > MAX_NAME_BYTES {
+            return;
+        }
+        let path = normalized(path);
+        self.place.move_to(split_path(&path).0);
+        if may_be_own_key(&self.place, bytes) {
+            self.keys.insert(stable_path(&path), Item { kind: ItemKind::File, is_key: true, bytes, ..Item::default() });
+        }
+    }
+
     /// Adds a regular file or a hard link.
     pub fn add_file(&mut self, path: &[u8], bytes: u64) {
         let path = normalized(path);
+        self.empty_directories.add_member(&path);
         if let Some(named) = &mut self.named {
             named.add_file(&path, bytes);
         }
@@ -202,6 +244,8 @@ impl CensusTaker {
         for (name, item) in inner.periods.iter().chain(&inner.objects) {
             self.items.add(&joined(&parent, name), *item);
         }
+        let room = MAX_EMPTY_ITEMS.saturating_sub(self.inner_empty.len());
+        self.inner_empty.extend(inner.empty.iter().take(room).map(|name| joined(&parent, name)));
         self.items.add_gaps_below(&parent, inner);
         self.is_incremental |= inner.is_incremental;
         if self.items.is_crowded() {
@@ -228,13 +272,14 @@ impl CensusTaker {
                     self.items.add(&name, Item { period: Some(period), ..files });
                 }
             }
-            for (name, _) in
+            for (name, level) in
                 self.place.levels().filter(|(_, level)| level.is_item && level.is_volatile() == files.is_volatile)
             {
                 // `git gc` packs thousands of files into one.
                 let count =
                     if name.strip_suffix("/objects").unwrap_or(name).ends_with(".git") { None } else { files.count };
-                if !self.items.add(name, Item { count, ..files }) {
+                let is_volatile = files.is_volatile || (!level.is_named() && is_purged(name));
+                if !self.items.add(name, Item { count, is_volatile, ..files }) {
                     break;
                 }
             }
@@ -246,7 +291,11 @@ impl CensusTaker {
         self.add_unreadable_items();
         self.add_pending("");
         self.items.add("", Item { count: Some(0), ..Item::default() });
-        let mut census = Census { is_incremental: self.is_incremental, ..self.items.into_census() };
+        let mut census =
+            Census { is_incremental: self.is_incremental, counts_scrambled: true, ..self.items.into_census() };
+        census.keys = (self.takes_fingerprints && self.keys.len() <= MAX_KEYS).then_some(self.keys);
+        census.empty = self.empty_directories.names(&mut self.place, &census);
+        census.empty.append(&mut self.inner_empty);
         if self.small_files.len() < MANY_FILES {
             for name in &self.small_files {
                 census.items.entry(name.clone()).and_modify(|item| item.is_minor = false);

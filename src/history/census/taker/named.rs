@@ -74,6 +74,20 @@ impl NamedPaths {
         }
     }
 
+    /// Counts the file that was added last as scrambled.
+    pub(super) fn add_scrambled(&mut self, path: &[u8]) {
+        if self.totals.contains_key(path) {
+            return;
+        }
+        let is_volatile = self.place.innermost().is_volatile() || is_volatile_file(split_path(path).1);
+        if let Some(totals) = self.totals.get_mut(self.place.named_path()).filter(|_| !is_volatile) {
+            totals.stable.scrambled += 1;
+        }
+        if let Some(shadowed) = self.shadowed_for(path) {
+            shadowed.add_scrambled(path);
+        }
+    }
+
     /// Returns the second census, if the member at this normalised path belongs into it.
     pub(super) fn shadowed_for(&mut self, path: &[u8]) -> Option<&mut CensusTaker> {
         self.place.move_to(split_path(path).0);

@@ -3,10 +3,10 @@ for day in 10 11 12 13 14 15 18 19 20; do cp "$corpus/good/dtr-2.5.3-metadata.ta
 says 0 'warning[audit/missed-backups] DTR' audit missed --parts dtr --at 2026-11-21 --no-steps
 
 cp "$corpus"/cluster/{ucp,dtr}-* order; cp "$corpus"/cluster/swarm-* order/swarm-2026-11-20T115900Z.tgz
-says 0 'after UCP' audit order --parts swarm,ucp,dtr --no-steps --verbose
+says 0 'after UCP' audit order --parts swarm,ucp,dtr --at 2026-11-21 --no-steps --verbose
 
 cp "$corpus"/cluster/images-* replicas; cp "$corpus"/cluster/dtr-* replicas/dtr-metadata-ffffffffffff-2026-11-20T111500Z.tgz
-says 0 'comes from replica ffffffffffff' audit replicas --parts dtr,images --no-steps --verbose
+says 0 'comes from replica ffffffffffff' audit replicas --parts dtr,images --at 2026-11-21 --no-steps --verbose
 
 seq 99 > a
 for name in one two; do says 0 PASS backup command --name shop --suffix $name.tar --to b --unencrypted -- tar -c a; done

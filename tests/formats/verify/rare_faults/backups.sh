@@ -25,8 +25,7 @@ rm b/*
 mkdir data; seq 999 | tee data/old-{a..e} > log; touch -d 2020-01-01 data/*; echo 'tar -c data' > job
 says 0 PASS backup command --name hidden "${to[@]}" -- sh job
 sleep 1; seq 2 1000 | tee data/new-{f..j} > log; echo 'tar -c data/new-*' > job
-says 0 'lacks old files' backup command --name hidden "${to[@]}" -- sh job
-says 1 'lacks the old files' audit b
+says 4 'nothing shows that this backup is full' backup command --name hidden --keep-last 1 "${to[@]}" -- sh job
 rm b/*
 
 mkdir -p many/{a..k}x; seq 99 | tee many/{a..k}x/{1..3} > log; seq 9999 > many/large

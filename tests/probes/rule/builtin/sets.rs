@@ -845,6 +845,12 @@ const CASES: &[Case] = &[
     case(&["postgres-custom"], "server-version", "rule/capture-conflict", |members| {
         members.append(&mut custom_dump("shop", "15.17"));
     }),
+    case(&["git-bundle"], "bundle", "git/damaged-bundle", |members| {
+        each(members, "git-repository.bundle", |bundle| bundle.content.as_mut().unwrap().truncate(150));
+    }),
+    case(&["git-bundle"], "prerequisites", "rule/capture-conflict", |members| {
+        add(members, "git-repository.bundle", &containers::incremental_git_bundle());
+    }),
     case(&["redis"], "snapshot", "redis/truncated", |members| {
         each(members, "database.rdb", |snapshot| snapshot.content.as_mut().unwrap().truncate(15));
     }),

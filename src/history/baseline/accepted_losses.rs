@@ -1,0 +1,84 @@
+//! Matches the user's acceptances with the items of a baseline, whose names may be hashed.
+
+use super::acceptance::{AcceptedLoss, ItemChoices};
+use super::comparison::Baseline;
+use super::loss::{Loss, Sighting};
+use super::sealing::sealed;
+use super::tracked::Tracked;
+use crate::census::{ItemKind, ancestors};
+
+impl Baseline {
+    /// Removes the `accepted` items from the list of losses, as the next backup will.
+    pub fn hide_losses(&mut self, accepted: &[AcceptedLoss]) {
+        let mut losses = std::mem::take(&mut self.losses);
+        let is_accepted = |loss: &mut Loss| accepted.iter().any(|accepted| self.covers(accepted, loss));
+        let hidden: Vec<Loss> = losses.extract_if(.., is_accepted).collect();
+        for loss in hidden.iter().filter(|loss| loss.kind == ItemKind::Database) {
+            self.add_accepted_database(&loss.name, &loss.last);
+        }
+        self.losses = losses;
+    }
+
+    /// Marks the losses that the job's settings accept. Their last copies stay protected.
+    pub(crate) fn mark_accepted(&mut self, silenced: &[AcceptedLoss]) {
+        let mut losses = std::mem::take(&mut self.losses);
+        for loss in &mut losses {
+            if silenced.iter().any(|accepted| self.covers(accepted, loss)) {
+                loss.is_accepted = true;
+                self.items.entry(loss.name.clone()).and_modify(|tracked| tracked.has_halved = true);
+            }
+        }
+        self.losses = losses;
+    }
+
+    /// Marks those losses that the latest backup is the first to show, and that `is_routine` selects. They stay marked.
+    pub(crate) fn mark_routine(&mut self, is_routine: impl Fn(&Loss) -> bool) {
+        let now = self.latest().time;
+        for loss in self.losses.iter_mut().filter(|loss| loss.since == Some(now) && is_routine(loss)) {
+            loss.is_accepted = true;
+            if let Some(absence) = self.items.get_mut(&loss.name).and_then(|tracked| tracked.absence.as_mut()) {
+                absence.is_routine = true;
+            }
+        }
+    }
+
+    /// Whether an acceptance covers one of the losses of this baseline.
+    pub fn covers(&self, accepted: &AcceptedLoss, loss: &Loss) -> bool {
+        self.applies_to(accepted, &loss.name) && accepted.covers_period(loss.last.time, loss.began())
+    }
+
+    /// Whether any of the accepted `choices` covers one of the losses of this baseline.
+    pub fn is_covered(&self, loss: &Loss, choices: &ItemChoices) -> bool {
+        choices.accepted.iter().any(|accepted| self.covers(accepted, loss))
+    }
+
+    fn applies_to(&self, accepted: &AcceptedLoss, name: &str) -> bool {
+        accepted.is_for_all_items() || self.is_named_by(name, &accepted.item)
+    }
+
+    /// Whether one of `choices` names the item or one of its parents, in plain or in sealed form.
+    pub fn is_named_in(&self, name: &str, choices: &[String]) -> bool {
+        choices.iter().any(|choice| self.is_named_by(name, choice))
+    }
+
+    fn is_named_by(&self, name: &str, choice: &str) -> bool {
+        let path = if choice == "." { "" } else { choice.trim_start_matches("./").trim_matches('/') };
+        let is_within = |parent: &str| ancestors(name).chain([name]).any(|path| path == parent);
+        !choice.is_empty() && (is_within(path) || self.salts().any(|salt| is_within(&sealed(path, salt))))
+    }
+
+    /// Whether the user has accepted that an item is not in the latest backup. `previous` is the backup before that.
+    pub(super) fn is_accepted(
+        &self,
+        name: &str,
+        tracked: &Tracked,
+        previous: &Sighting,
+        choices: &ItemChoices,
+    ) -> bool {
+        let last_seen = tracked.last.as_ref().unwrap_or(previous).time;
+        let since = tracked.absence.as_ref().map_or(self.latest().time, |absence| absence.since);
+        let covers =
+            |accepted: &AcceptedLoss| self.applies_to(accepted, name) && accepted.covers_period(last_seen, since);
+        choices.accepted.iter().any(covers)
+    }
+}
