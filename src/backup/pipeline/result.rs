@@ -22,9 +22,9 @@ pub struct BackupResult {
     pub published: Option<PublishedArchive>,
     /// The failed archive, or its report if there is no archive.
     pub failed_file: Option<PathBuf>,
-    /// The archives that the [retention policy](BackupOptions::retention) deleted.
+    /// The archives that the [retention policy](super::BackupOptions::retention) deleted.
     pub expired: Expired,
-    /// The older failed archives and reports that [`OnFailure::KeepNewest`] deleted.
+    /// The older failed archives and reports that [`KeepNewest`](super::OnFailure::KeepNewest) deleted.
     pub expired_failed: Expired,
     /// All errors in order. If an archive was published, it is good despite these errors.
     pub errors: Vec<BackupError>,
