@@ -190,8 +190,9 @@ fn a_terminal_gets_one_verdict_and_the_assumptions_behind_it() {
 
 #[test]
 fn a_missing_part_is_explained_alone() {
-    let (exit, report, _) = audit(&ready_cluster(), &["--parts", "swarm,ucp", "--no-steps"]);
-    assert_eq!(exit, 1);
+    let stale = directory_with(&[("good/swarm.tgz", "swarm-2020-01-01.tgz")]);
+    let (exit, report, _) = audit(&stale, &["--parts", "swarm,ucp", "--no-steps"]);
+    assert_eq!((exit, report.matches("error[").count()), (1, 1), "{report}");
     assert!(report.contains("audit/part-missing") && !report.contains("DTR"), "{report}");
     assert!(report.lines().all(|line| !line.ends_with(' ')), "{report}");
 }

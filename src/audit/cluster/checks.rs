@@ -96,7 +96,7 @@ fn check_cluster(
 
     let RestoreChoice { earlier, to_restore } = choose_restore(&parts, &candidates, records, options, details);
     checks.repeat_run_warnings(parts.iter().chain(&to_restore).chain(earlier.iter().flatten()));
-    let SetFindings { all: findings, alarms } = checks.findings;
+    let SetFindings { all: findings, alarms } = checks.findings.without_staleness_beside_faults();
 
     BackupSet {
         verdict: readiness_of(&findings, options.fail_on_warning),

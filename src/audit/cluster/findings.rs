@@ -6,6 +6,8 @@ use veritar_core::{Area, Finding};
 
 use crate::alarms::is_alarming_in_audit;
 use crate::options::AuditOptions;
+use crate::ordinary::stale::is_only_stale;
+use crate::readiness::{Readiness, readiness_of};
 
 #[derive(Default)]
 pub(super) struct SetFindings {
@@ -15,6 +17,18 @@ pub(super) struct SetFindings {
 }
 
 impl SetFindings {
+    /// Removes the findings about a stale directory if the set is not ready anyway, so that its fault stands alone.
+    pub(super) fn without_staleness_beside_faults(self) -> Self {
+        if readiness_of(&self.all, false) != Readiness::NotReady {
+            return self;
+        }
+        let mut kept = Self { all: Vec::new(), alarms: BTreeSet::new() };
+        for (position, finding) in self.all.into_iter().enumerate().filter(|(_, finding)| !is_only_stale(finding)) {
+            kept.alarms.extend(self.alarms.contains(&position).then_some(kept.all.len()));
+            kept.all.push(finding);
+        }
+        kept
+    }
     /// Adds findings with the severities in `options`. Those that were copied from an archive keep the severity that
     /// its verification gave them.
     pub(super) fn add(&mut self, findings: impl IntoIterator<Item = Finding>, options: &AuditOptions) {

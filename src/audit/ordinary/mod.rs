@@ -35,7 +35,7 @@ mod parts;
 mod runs;
 mod series_details;
 mod series_finding;
-mod stale;
+pub(crate) mod stale;
 mod steps;
 mod trends;
 mod unread;

@@ -1,10 +1,19 @@
 //! Finds the directories whose backups may all have stopped, although no schedule shows it.
 
+use veritar_core::Finding;
 use veritar_history::{AgeLimit, Schedule, SeriesPosition};
 
 use super::grouping::{Group, Member};
 use crate::observations::Observations;
 use crate::options::AuditOptions;
+
+/// The reason that is given with each finding about such a directory.
+pub(crate) const WHY: &str = "The backups may have stopped, or this may be all that you want to keep.";
+
+/// Whether `finding` only says that the directory of a backup is stale.
+pub(crate) fn is_only_stale(finding: &Finding) -> bool {
+    finding.why.as_deref() == Some(WHY)
+}
 
 /// Returns the searched directories in which no series has a schedule, a table or a recent backup. One stray archive
 /// beside healthy series does not make its directory stale.

@@ -11,6 +11,7 @@ use veritar_history::{AgeLimit, AgeOrigin, SeriesTable, TimeSource, date_in};
 
 use super::SeriesFinding;
 use super::{Backup, Checks, Condition, Recent, explained, finding, runs};
+use crate::ordinary::stale;
 use crate::readiness::MAX_REPEATED;
 use crate::record::DATED_BY_CONTENT;
 
@@ -62,10 +63,9 @@ impl Checks<'_> {
             AgeOrigin::Schedule => "the schedule of the series",
             AgeOrigin::NoSchedule => {
                 let message = format!("{subject} is {age} old, and nothing in its directory shows a schedule");
-                let why = "The backups may have stopped, or this may be all that you want to keep.";
                 let fix = "State how old a backup may be with `--max-age`, or name the archives.";
-                let stale = explained(finding(&code::AUDIT_TIME_UNKNOWN, message), why, fix);
-                return self.add(stale.with_severity(Severity::Error)).then_some(Recent);
+                let undecided = explained(finding(&code::AUDIT_TIME_UNKNOWN, message), stale::WHY, fix);
+                return self.add(undecided.with_severity(Severity::Error)).then_some(Recent);
             }
         };
         let mut too_old = finding(&code::AUDIT_TOO_OLD, format!("{subject} is {age} old, but {origin} allows {limit}"));
