@@ -147,6 +147,11 @@ impl Source {
         self.places.iter().all(Place::is_as_intended) && self.image_bytes == self.intended_image_bytes
     }
 
+    /// Whether the user has accepted the size that was too small in the `earlier` state.
+    pub fn has_accepted_size_of(&self, earlier: &Self) -> bool {
+        earlier.image_bytes != earlier.intended_image_bytes && earlier.image_bytes == self.intended_image_bytes
+    }
+
     /// Returns all files, or only those that differ from an `earlier` state.
     pub fn files(&self, earlier: Option<&Self>) -> Vec<File> {
         let mut files = vec![File { path: JOURNAL.to_owned(), bytes: FILE_BYTES, is_encrypted: false }];

@@ -221,6 +221,13 @@ impl Site {
     fn check_expired_archives(&self) -> Result<(), Violation> {
         let by_options = self.nights_kept_by_options();
         for night in (0..self.nights.len()).filter(|night| self.exists(*night) && !by_options.contains(night)) {
+            // Accepting a size makes the earlier backups of that size ready, and one may be the last that is.
+            let (source, newest) = (&self.nights[night].source, self.nights.len() - 1);
+            let is_last_ready = !source.has_writer && !(night..=newest).any(|later| self.is_truly_ready(later));
+            if is_last_ready && self.nights[newest].source.has_accepted_size_of(source) {
+                continue;
+            }
+
             let next = night + 1;
             let has_same_data = self.nights[night].source == self.nights[next].source;
             if has_same_data && self.is_full(night) && self.is_full(next) && self.job.is_level_known(next) {
