@@ -7,7 +7,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use veritar_core::name_words;
 use veritar_history::document::Receipt;
 
-/// What is known about the full backup of an increment that names no base.
+/// The result of searching for the full backup of an increment that names no base.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) enum FullBackup {
     Found,

@@ -33,7 +33,7 @@ pub(super) struct SeriesContext<'a> {
 /// The result for all jobs of a series.
 #[derive(Debug, Default)]
 pub(super) struct JobReadiness {
-    /// Those about the job of the last good backup come first.
+    /// The objections to all jobs, beginning with the job of the last good backup.
     pub(super) objections: Vec<Objection>,
     /// Says which link is missing from a chain.
     pub(super) chain_gap: Option<String>,

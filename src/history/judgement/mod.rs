@@ -27,15 +27,15 @@ pub struct Run {
     pub name: String,
     /// The earliest and the latest time at which it can have been made.
     pub made: Option<Range<Timestamp>>,
-    /// What is known about its archive.
+    /// The state of its archive.
     pub state: ArchiveState,
     /// The backup that it builds on.
     pub base: Base,
-    /// What is wrong with its data, unless the user has accepted that.
+    /// The faults in its data that the user has not accepted.
     pub faults: Vec<Fault>,
 }
 
-/// What is known about the archive of a backup.
+/// The known state of the archive of a backup.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum ArchiveState {
     /// It exists, and no damage is known.
