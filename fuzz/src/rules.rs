@@ -37,7 +37,7 @@ pub(crate) fn rule_file(data: &[u8]) {
             bytes: 0,
             previous_bytes: None,
         });
-        assert!(selection == RuleSelection::Auto || evaluation.rule_sets.len() == 1);
+        assert!(selection == RuleSelection::Auto || !evaluation.rule_sets.is_empty());
     }
 }
 

@@ -77,7 +77,7 @@ pub use pack::{
 };
 pub use unpack::{
     INCOMPLETE_MARKER, MetadataPolicy, OwnerSource, RefusalReason, RefusedMember, Staging, TargetError, UnpackError,
-    UnpackOptions, UnpackWarning, Unpacked, Unpacker, WarningCount, check_extracted_bytes,
+    UnpackOptions, UnpackWarning, Unpacked, Unpacker, WarningCount, check_extracted_bytes, needs_privileges,
 };
 pub use walk::{
     COMPRESSED_SEGMENT, MemberAction, Segment, Sink, SkipAllSink, Volume, VolumeLog, WalkOptions, WalkSummary,

@@ -313,7 +313,7 @@ impl<'a> BackupCollection<'a> {
             for (position, path) in self.found.paths.iter().enumerate() {
                 if self.named.contains(path) && !path.is_directory() {
                     needed.insert(position);
-                    chains.push(NewestChain { positions: vec![position], ..NewestChain::default() });
+                    chains.push(NewestChain::of_named(position, &records[position]));
                 }
             }
             if needed.is_subset(&read) {

@@ -106,7 +106,7 @@ impl Code {
     /// whose own layers are damaged or unchecked never passes. The findings of rules and probes can be lowered.
     #[must_use]
     pub fn is_fixed(&self) -> bool {
-        Area::of(self).is_fixed()
+        Area::of(self).is_fixed() && !self.is_nonblocking_fault()
     }
 }
 
@@ -171,7 +171,7 @@ codes! {
         "file differs from its recorded digest or size",
         "The file was damaged or changed after its digest was recorded, or the digest belongs to another file.",
         "Get another copy. If the backup was replaced on purpose, record its new digest.";
-    SOURCE_DIFFERS = "source/differs", Damaged, Warning, Fail,
+    SOURCE_DIFFERS = "source/differs", Damaged, Error, Inconclusive,
         "file differs from a checksum that may describe something else",
         "The archive does not match a checksum file or the PAR2 files next to it. If those were written for this archive, it is damaged. However, they may describe an earlier backup, or another file such as the uncompressed content.",
         "Compare the archive with another copy. If it is intact, write the checksum file or the PAR2 files again, or delete them.";
@@ -179,6 +179,11 @@ codes! {
         "recorded digest cannot be read",
         "The receipt or checksum file next to the archive is damaged or unreadable. veritar therefore cannot tell whether the archive has changed.",
         "Check the permissions and the content of the receipt or checksum file. If it is damaged, create it again.";
+    SOURCE_UNPROVED = "source/unproved", Unchecked, Error, Inconclusive,
+        "no checksum rules out damage to the archive",
+        "A plain tar has no checksum for the content of its members, so it can change unnoticed. There is a reason to \
+         doubt this one: its receipt or checksum file cannot be read, or a member that was written out is damaged.",
+        "Compare the archive with another copy. If it is unchanged, add `--severity source/unproved=warning`.";
     SOURCE_REPAIRABLE = "source/repairable", Damaged, Warning, Inconclusive,
         "PAR2 files can repair the archive",
         "The archive is damaged, but the PAR2 files next to it have enough recovery data to rebuild the original archive. Each damaged block of the archive needs one recovery block.",
@@ -355,7 +360,7 @@ codes! {
         "trailing data after the compressed data",
         "Something was appended to the file, or a transfer wrote extra bytes at its end. Some programs ignore the extra data, and others reject the file.",
         "Keep the file unchanged, because the extra data may be another backup. Find out what wrote that data.";
-    COMPRESSED_ZEROS = "compressed/zeros", Damaged, Warning, Fail,
+    COMPRESSED_ZEROS = "compressed/zeros", Damaged, Error, Inconclusive,
         "long run of zeros between or after compressed streams",
         "A crash or a full disk may have left these zeros in place of compressed data. Decompressors take the zeros for padding, and skip them. Real padding only fills up the last block on a tape or disk, and so ends at a block boundary. These zeros do not fit that pattern.",
         "Compare the file with another copy, or check that the content is complete.";
@@ -385,7 +390,7 @@ codes! {
         "archive is encrypted, and no passphrase was given",
         "The content cannot be checked without the passphrase.",
         "Give the passphrase with `--passphrase-file`, `--passphrase-fd` or `--passphrase-command`. Alternatively, run veritar in a terminal, where it asks for the passphrase.";
-    OPENPGP_SEVERAL_PASSPHRASES = "openpgp/several-passphrases", Flawed, Warning, Fail,
+    OPENPGP_SEVERAL_PASSPHRASES = "openpgp/several-passphrases", Flawed, Error, Fail,
         "the files of one chain have different passphrases",
         "A restore with duplicity takes only one passphrase, so it cannot restore this chain as it is.",
         "Run `duplicity full` with the current passphrase. To restore this chain, first encrypt its files again with one passphrase.";
@@ -582,7 +587,7 @@ codes! {
         "many zeros after the end-of-archive marker",
         "The last members may be lost. After a crash or on a full disk, a file can have its full size, but contain zeros in place of these members. tar programs take the zeros for the end of the archive. However, the zeros may also be harmless, because a raw copy of a tape or disk can end in zeros.",
         "Check the members with `veritar list`. If any are missing, get another copy. If all members are there, verify the archive without the zeros: `head -c OFFSET FILE | veritar verify -`.";
-    TAR_PARTIAL_BLOCK = "tar/partial-block", Damaged, Warning, Fail,
+    TAR_PARTIAL_BLOCK = "tar/partial-block", Damaged, Error, Inconclusive,
         "data after the end-of-archive marker does not end at a 512-byte boundary",
         "tar programs write only full blocks of 512 bytes, so bytes were lost or added later. The affected bytes may belong to the content of a member. tar programs do not notice changes to content.",
         "Copy the file again in binary mode, and compare its size and checksum with those of the original.";
@@ -752,7 +757,7 @@ codes! {
         "another cpio archive follows",
         "The file contains several cpio archives in a row. veritar reads all of them, but cpio programs extract only the first. Several archives are normal in an initramfs (a Linux boot image), because Linux reads all of them too. A file in the cpio variant `binary` or `odc` cannot be an initramfs. It will probably be restored with a cpio program, which misses the later archives. For these two variants, the finding is therefore a warning.",
         "If the file is an initramfs, no action is needed. If it is not, split it at the reported offset, and extract each part separately.";
-    CPIO_ZEROS = "cpio/zeros", Damaged, Warning, Fail,
+    CPIO_ZEROS = "cpio/zeros", Damaged, Error, Inconclusive,
         "long run of zeros between or after cpio archives",
         "A crash or a full disk may have left these zeros in place of an archive. Programs take the zeros for padding, and skip them. Real padding only fills up the last block on a tape or disk, and so ends at a block boundary. These zeros do not fit that pattern.",
         "Compare the file with another copy, or check that no members are missing.";
@@ -884,6 +889,11 @@ codes! {
         "no rules match this archive",
         "Without rules that say what the archive must contain, veritar cannot tell whether files are missing.",
         "To accept intact archives that no rules match, use `--allow-unknown`. An archive of `veritar backup command` only needs its receipt next to it. To check for missing files, add `--require PATTERN`, or write rules with `veritar rules init`. You can also look up a built-in rule set with `veritar rules list`, and select it with `--rules ID`.";
+    CONTENT_EMPTY_DUMP = "content/empty-dump", Incomplete, Error, Fail,
+        "a dump in the archive is empty",
+        "The member has `dump` or `backup` in its name and the suffix of a dump, but no content. A dump command that \
+         fails leaves such a file, because the shell creates it before the command starts.",
+        "Read the error output of the dump command, and run the backup again. If the file is a leftover, delete it.";
     CONTENT_NO_BACKUP = "content/no-backup", Damaged, Error, Fail,
         "member is named like a backup but does not contain one",
         "A failed command often leaves an empty file, zeros or an error message under the name of the backup.",
@@ -1017,7 +1027,7 @@ codes! {
         "last record of the Raft log is incomplete",
         "The server was writing to the log when the machine stopped, or when the file was copied. The server discards the incomplete record when it starts. The backup can be restored, but the last change is lost.",
         "Stop Docker or etcd before the next backup.";
-    RAFT_LOG_SHORT = "raft/log-short", Damaged, Warning, Fail,
+    RAFT_LOG_SHORT = "raft/log-short", Damaged, Error, Inconclusive,
         "last Raft log file has no preallocated space",
         "The server normally reserves free space at the end of the newest log file. This file has no free space, so it may be truncated and lack the last changes. There is also a harmless cause: the server removes the free space when it repairs a log file. A repair leaves a file whose name ends in `.wal.broken`. If the backup contains that file, the finding is only a note.",
         "Compare the size of the file with the size of the original on the node. You can also search the server's output for the word `repaired`. If the server repaired the file, no action is needed.";
@@ -1181,7 +1191,7 @@ codes! {
         "bbolt database has no valid meta page",
         "bbolt is the database format that etcd uses. A bbolt database starts with two meta pages, which say where its data is. Both meta pages are invalid here, so the database cannot be opened. The file is damaged, or it is not a bbolt database.",
         "Use another backup. Check the first bytes of the file to see what it is.";
-    BBOLT_META_COPY = "bbolt/meta-copy", Damaged, Warning, Fail,
+    BBOLT_META_COPY = "bbolt/meta-copy", Damaged, Error, Inconclusive,
         "one of two bbolt meta pages is damaged",
         "A bbolt database starts with two meta pages, which say where its data is. bbolt will use the intact meta page. If the damaged page was the newer of the two, the last transaction is lost.",
         "Run the backup again if the original database still exists. Check whether the file was copied while a program was writing to it.";
@@ -1235,7 +1245,7 @@ codes! {
         "Get an intact copy of the archive. If there is none, run the backup again and check the disks.";
     CHECKSUM_DIFFERS = "checksum/differs", Damaged, Warning, Fail,
         "file differs from a checksum list that no rule requires",
-        "The archive contains a checksum list, such as `SHA256SUMS`, and this file does not match it. If the list was written for this backup, the file is damaged. However, the list may also be outdated or belong to something else. Either the file is not older than the list, or most files of the archive are on no list.",
+        "The archive contains a checksum list, such as `SHA256SUMS`, and this file does not match it. If the list was written for this backup, the file is damaged. However, the list may also be outdated or belong to something else. This is an error if the list names most files of the archive, and has the same modification time as the file.",
         "Compare the file with its original. If your backup job writes the list, add `--severity checksum/differs=error`, so that such a backup fails. If the list is outdated, delete it or write it again.";
     CHECKSUM_MISSING = "checksum/missing", Incomplete, Error, Fail,
         "listed file is missing from the archive",
@@ -1325,7 +1335,7 @@ codes! {
         "characters were replaced when the database was dumped",
         "The tables use the character set utf8mb4, but the dump was written in a character set that has fewer characters. Emoji and rare characters were therefore replaced with question marks. If the database stores file names, these names are affected too.",
         "Dump the database again with `--default-character-set=utf8mb4`.";
-    DUMP_GENERATED = "dump/generated-values", Flawed, Warning, Fail,
+    DUMP_GENERATED = "dump/generated-values", Flawed, Error, Fail,
         "dump has values for generated columns",
         "The dump comes from a MySQL server, but MariaDB's program wrote it. MySQL stops at these values with error 3105, and does not restore the later tables.",
         "Dump the database again with MySQL's own mysqldump. To rescue this dump, load it into MariaDB.";
@@ -1501,7 +1511,7 @@ codes! {
         "backup is too old",
         "A restore would lose all changes since this backup. The backup job may have stopped without anyone noticing.",
         "Run a backup now, and find out why no newer backup was made.";
-    RULE_AGE_UNKNOWN = "rule/age-unknown", Unchecked, Warning, Fail,
+    RULE_AGE_UNKNOWN = "rule/age-unknown", Unchecked, Error, Inconclusive,
         "age of the backup is unknown",
         "A rule sets a maximum age for the backup, but veritar cannot tell when the backup was made. No member has a modification time. The rule therefore checked nothing.",
         "If the name of a member contains the time, add a `[[capture]]` rule to the rule file to extract that time. Give the extracted value a name, such as `taken`, and set `max-age.time` to that name. Alternatively, remove `max-age` from the rule file.";
@@ -1748,6 +1758,11 @@ codes! {
         "data that used to change has been the same for a week",
         "The job may be saving an old state, such as that of a stopped replica, of a stale copy, or of an SQLite file without its log.",
         "Check that the job reads the live data.";
+    AUDIT_NO_TABLE = "audit/no-table", Incomplete, Error, Inconclusive,
+        "no dump in the audit has a table",
+        "A job that names the wrong database writes a complete dump without tables, and exits with 0. Only a database \
+         that is not in use yet looks the same.",
+        "Check which database the job dumps. If it is meant to be empty, add `--severity audit/no-table=info`.";
     AUDIT_ONLY_LINKS = "audit/only-links", Incomplete, Warning, Fail,
         "the backup has a symbolic link in place of data",
         "An archive stores the link itself, and not the files that it points to.",

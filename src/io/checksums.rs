@@ -1,5 +1,7 @@
 //! Defines sets of checksum algorithms, and a hasher that computes all digests of such a set in one pass.
 
+use aws_lc_rs::digest;
+use blake2::Blake2b512;
 use crc_fast::CrcAlgorithm;
 use md5::Md5;
 use sha2::{Digest as _, Sha224, Sha384, Sha512};
@@ -10,7 +12,7 @@ use crate::sha256::Sha256;
 
 /// A set of checksum algorithms, stored as one bit for each.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
-pub struct ChecksumAlgorithms(u8);
+pub struct ChecksumAlgorithms(u16);
 
 impl ChecksumAlgorithms {
     /// Parses the names of algorithms.
@@ -22,7 +24,8 @@ impl ChecksumAlgorithms {
         for name in names {
             let Some(algorithm) = ChecksumAlgorithm::from_name(name) else {
                 return Err(format!(
-                    "unknown algorithm {name:?}; use crc32c, md5, sha1, sha224, sha256, sha384 or sha512"
+                    "unknown algorithm {name:?}; use crc32c, md5, sha1, sha224, sha256, sha384, sha512, \
+                     sha3-512 or blake2b"
                 ));
             };
             algorithms = algorithms.with(algorithm);
@@ -56,16 +59,8 @@ impl ChecksumAlgorithms {
     }
 }
 
-fn bit(algorithm: ChecksumAlgorithm) -> u8 {
-    match algorithm {
-        ChecksumAlgorithm::Crc32c => 1,
-        ChecksumAlgorithm::Md5 => 2,
-        ChecksumAlgorithm::Sha1 => 4,
-        ChecksumAlgorithm::Sha224 => 8,
-        ChecksumAlgorithm::Sha256 => 16,
-        ChecksumAlgorithm::Sha384 => 32,
-        ChecksumAlgorithm::Sha512 => 64,
-    }
+fn bit(algorithm: ChecksumAlgorithm) -> u16 {
+    1 << algorithm as u16
 }
 
 /// Computes several digests of the same content.
@@ -81,6 +76,8 @@ enum State {
     Sha256(Box<Sha256>),
     Sha384(Box<Sha384>),
     Sha512(Box<Sha512>),
+    Sha3_512(Box<digest::Context>),
+    Blake2b(Box<Blake2b512>),
 }
 
 impl State {
@@ -93,6 +90,8 @@ impl State {
             ChecksumAlgorithm::Sha256 => Self::Sha256(Box::default()),
             ChecksumAlgorithm::Sha384 => Self::Sha384(Box::default()),
             ChecksumAlgorithm::Sha512 => Self::Sha512(Box::default()),
+            ChecksumAlgorithm::Sha3_512 => Self::Sha3_512(Box::new(digest::Context::new(&digest::SHA3_512))),
+            ChecksumAlgorithm::Blake2b => Self::Blake2b(Box::default()),
         }
     }
 
@@ -108,6 +107,8 @@ impl State {
             Self::Sha224(hasher) => hasher.finalize().to_vec(),
             Self::Sha384(hasher) => hasher.finalize().to_vec(),
             Self::Sha512(hasher) => hasher.finalize().to_vec(),
+            Self::Sha3_512(hasher) => hasher.finish().as_ref().to_vec(),
+            Self::Blake2b(hasher) => hasher.finalize().to_vec(),
         }
     }
 }
@@ -129,6 +130,8 @@ impl ChecksumHasher {
                 State::Sha224(hasher) => hasher.update(bytes),
                 State::Sha384(hasher) => hasher.update(bytes),
                 State::Sha512(hasher) => hasher.update(bytes),
+                State::Sha3_512(hasher) => hasher.update(bytes),
+                State::Blake2b(hasher) => hasher.update(bytes),
             }
         }
     }

@@ -93,6 +93,17 @@ pub fn write_restore_script(
     })
 }
 
+/// Names the `commands` of the operating system that the script leaves out, if there are any.
+pub(crate) fn warn_about_skipped_commands(commands: &[String], warn: &dyn Fn(&str)) {
+    if !commands.is_empty() {
+        warn(&format!(
+            "the dump runs commands of the operating system, and the script leaves them out: {}; find out who has \
+             added them",
+            listed(commands)
+        ));
+    }
+}
+
 /// Names the `tables` whose rows are stored outside of the restored database, if there are any.
 pub(crate) fn warn_about_skipped_rows(tables: &[String], warn: &dyn Fn(&str)) {
     if !tables.is_empty() {

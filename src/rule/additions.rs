@@ -74,7 +74,8 @@ impl UnusedRuleFiles {
     pub fn warnings(&self) -> Vec<String> {
         let lines: Vec<String> = self.products.iter().map(|name| format!("`product = {name:?}`")).collect();
         let advice = if lines.is_empty() {
-            "give it a [detect] table that matches, or leave out `--rules auto`".to_owned()
+            "give it a [detect] table that matches, or leave out `--rules auto`, so that it applies to every archive"
+                .to_owned()
         } else {
             format!("if it is meant for these archives, put the line {} at its top", lines.join(" or "))
         };

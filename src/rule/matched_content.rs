@@ -93,8 +93,10 @@ impl MatchedContent {
             EntryKind::Directory => "the required directory has no file with content",
             _ => "the required member is a link whose target is empty or not in the archive",
         };
-        // A marker such as `.done` is never probed, so a probe shows that the user needs the content.
-        let is_needed = !self.has_file && !index.is_incomplete && rule.content_probes().next().is_some();
+        // An empty directory is common in healthy backups. Only a probe shows that the user needs its content.
+        let is_file_or_link = first.kind.is_file() || (first.kind != EntryKind::Directory && !index.is_incomplete);
+        let has_probe = !self.has_file && !index.is_incomplete && rule.content_probes().next().is_some();
+        let is_needed = is_file_or_link || has_probe;
         let severity = if is_needed { Severity::Error } else { Severity::Warning };
         ContentFault { code: &code::RULE_EMPTY, severity: Some(severity), message: problem.to_owned(), offset: None }
     }

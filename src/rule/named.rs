@@ -1,7 +1,10 @@
 //! Decides what the name of a built-in rule set selects.
 //!
+//! A rule file that is named alone applies beside the rules of the products that veritar recognises.
+//!
 //! A name never weakens the check of its product. The automatic selection therefore runs beside the named sets, and its
-//! errors about the same backup still count. A *base*, such as `ucp`, has only the rules that all versions share. Its
+//! errors about the same backup still count.
+//! A *base*, such as `ucp`, has only the rules that all versions share. Its
 //! name stands for whichever of the sets that extend it recognises the archive.
 
 use std::sync::Arc;
@@ -15,14 +18,15 @@ use crate::set::RuleSet;
 const COMPETING: [Role; 2] = [Role::Named, Role::Automatic];
 
 /// Returns all rule sets on which a verdict can depend. These are the `given` ones and, if they name a built-in
-/// product, then those of the automatic selection.
+/// product or only rule files, then those of the automatic selection.
 pub fn candidate_rules(given: &[Arc<RuleSet>], selection: RuleSelection) -> Vec<Arc<RuleSet>> {
     let mut candidates = given.to_vec();
+    let only_files = given.first().filter(|_| given.iter().all(|set| set.adds_to_products()));
     if selection == RuleSelection::Named
-        && let Some(product) = given.iter().find(|set| set.is_built_in_product())
+        && let Some(named) = given.iter().find(|set| set.is_built_in_product()).or(only_files)
     {
         let is_given = |id: &str| given.iter().any(|set| set.id() == id);
-        let automatic = product.automatic_sets().iter().filter(|set| set.is_detectable() && !is_given(set.id()));
+        let automatic = named.automatic_sets().iter().filter(|set| set.is_detectable() && !is_given(set.id()));
         candidates.extend(automatic.cloned());
     }
     candidates
@@ -43,10 +47,30 @@ impl Selector<'_> {
             }
         }
 
-        if self.candidates.count(Role::Automatic) > 0 {
+        if self.in_role(Role::Named).all(|(_, set, _)| set.adds_to_products()) {
+            selected = self.with_products(selected);
+        } else if self.candidates.count(Role::Automatic) > 0 {
             self.add_automatic_sets(&mut selected);
         }
         selected.merge(self.detect(&[Role::SingleFile], |_| true));
+        selected
+    }
+
+    /// Adds the `files` to the rules of the recognised products. A file takes the place of the set that it extends. It
+    /// also stands in for a set that only declines a product, which is a reason to write one.
+    fn with_products(&self, files: Selection) -> Selection {
+        let sets = &self.candidates.sets;
+        let mut selected = self.detect(&[Role::Automatic], |_| true);
+        let is_replaced = |product: &Applied| {
+            let Some(set) = sets.get(product.set) else { return false };
+            let in_same_root = files.in_use.iter().chain(&files.other_roots).filter(|file| file.path == product.path);
+            let mut bases = in_same_root.filter_map(|file| sets.get(file.set)?.product_base());
+            set.declines().is_some() || bases.any(|base| base.id() == set.id())
+        };
+        for group in [&mut selected.in_use, &mut selected.other_products, &mut selected.other_roots] {
+            group.retain(|product| !is_replaced(product));
+        }
+        selected.merge(files);
         selected
     }
 

@@ -94,7 +94,12 @@ pub fn with_single_file_rules(
         return (sets.chain([Arc::clone(only)]).collect(), RuleSelection::AutoOrLast);
     }
 
-    let mut sets = given.to_vec();
+    // The sets for single files take the place of the automatic selection.
+    let alone = |set: &Arc<RuleSet>| match selection == RuleSelection::Named && set.is_from_user() {
+        true => Arc::new(set.among(&[])),
+        false => Arc::clone(set),
+    };
+    let mut sets: Vec<Arc<RuleSet>> = given.iter().map(alone).collect();
     if selection == RuleSelection::Named
         && given.iter().all(|set| !set.has_product_rules() && !set.adjusts_check_of(path))
         && let Some(archive_only) = find_built_in(ARCHIVE_ONLY)
@@ -136,6 +141,12 @@ impl RuleSet {
     /// Whether the set has veritar's rules for a product, as opposed to those of a user or the vendor.
     pub(crate) fn has_product_rules(&self) -> bool {
         self.product_base().is_some()
+    }
+
+    /// Whether the rules of products apply beside this set if it is named. Naming or extending `none` or one of the
+    /// vendor's checks leaves them out.
+    pub(crate) fn adds_to_products(&self) -> bool {
+        self.is_from_user() && !self.has_vendor_check() && self.lineage().all(|set| set.id() != ARCHIVE_ONLY)
     }
 
     /// Whether the set is or extends a check from the vendor's manual.

@@ -67,6 +67,8 @@ pub struct Extraction {
     pub target: String,
     /// The options for reading the source.
     pub reading: Reading,
+    /// Whether the source has devices or setuid programs, which a restored system needs.
+    pub keeps_privileges: bool,
 }
 
 /// The input of an [`Extraction`].
@@ -187,7 +189,8 @@ impl Extraction {
             sources.insert(1, "--increments".to_owned());
         }
         let command = PrintedCommand::new("extract").shell_text(sources.join(" "));
-        self.reading.add_to(command.flag("--to").shell_text(quoted(&self.target))).to_string()
+        let command = command.flag("--to").shell_text(quoted(&self.target));
+        self.reading.add_to(if self.keeps_privileges { command.flag("--keep-privileges") } else { command }).to_string()
     }
 }
 

@@ -92,9 +92,9 @@ impl Dump {
     /// Returns the command that creates [`Self::path`], unless the first step has done that.
     fn unpack(&self) -> Option<Command> {
         let (source, target) = (Source::Extracted(self.member_path.clone()), self.spare_path.clone());
-        self.database
-            .is_packed
-            .then(|| Command::Extract(Extraction { source, target, reading: self.unpacking.clone() }))
+        self.database.is_packed.then(|| {
+            Command::Extract(Extraction { source, target, reading: self.unpacking.clone(), keeps_privileges: false })
+        })
     }
 
     /// Returns the path of the file or directory that a client reads.

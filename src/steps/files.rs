@@ -43,6 +43,9 @@ fn needs(archives: &[&ArchiveRecord], options: &UserOptions) -> Vec<String> {
         let packaging = archive.packaging();
         packaging.is_encrypted() || packaging.is_directory() || archive.databases.iter().any(|dump| dump.is_packed)
     };
+    if has_privileged_members(&Vec::from_iter(archives())) {
+        needs.push("root, because `--keep-privileges` restores devices, setuid bits and capabilities".to_owned());
+    }
     if let Some(option) = options.opening.unrepeatable_secret
         && archives().any(may_need_secret)
     {
@@ -67,7 +70,11 @@ fn extraction(archives: &[&ArchiveRecord], target: &str, options: &UserOptions) 
         reading.accept(code);
     }
     let source = Source::Backups(archives.iter().map(|archive| archive.source.clone()).collect());
-    Extraction { source, target: target.to_owned(), reading }
+    Extraction { source, target: target.to_owned(), reading, keeps_privileges: has_privileged_members(archives) }
+}
+
+fn has_privileged_members(archives: &[&ArchiveRecord]) -> bool {
+    archives.iter().any(|archive| archive.facts().has_privileged_members && !archive.packaging().is_directory())
 }
 
 fn extract_one(archive: &ArchiveRecord, directory: &str, options: &UserOptions) -> Step {

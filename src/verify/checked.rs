@@ -80,21 +80,26 @@ impl ArchiveReader {
                 Self::open_layers(decoded, &options, &mut KnownSecrets::default(), GzipDecoding::Sequential)?;
             reader.set_content_kind(FileName::new(b""), kind);
             let sink = UniformSink(if reader.is_single_file() { MemberAction::Read } else { MemberAction::Skip });
-            reader.read_checked(sink, |_| Ok::<_, Error>(()), &options).map(|settled| settled.outcome.findings)
+            reader.read_checked(sink, |_| Ok::<_, Error>(()), &options).map(|settled| settled.outcome)
         });
         let check = check.map_err(|error| self.input_error(error))?;
         let mut settled = self.copy_to(&mut Tee { out, check: &check })?.try_map(convert)?.settle();
         let outcome = &mut settled.outcome;
-        let findings = check.finish().map_err(|error| Error::Input { archive: outcome.archive.clone(), error })??;
+        let copy = check.finish().map_err(|error| Error::Input { archive: outcome.archive.clone(), error })??;
 
         // A layer that has failed explains the damage inside it, and that may be forged.
         if outcome.condition() <= ArchiveCondition::PossiblyDamaged {
-            for mut finding in findings {
-                if !matches!(finding.kind(), FindingKind::Damaged | FindingKind::Unchecked) {
+            // The check has seen only the decoded bytes, and so none of the checksums around them.
+            let is_proved = outcome.has_own_checksum() || outcome.records.has_matching_digest;
+            outcome.copied = Some(copy.facts(0, None, None));
+            for mut finding in copy.findings {
+                if !matches!(finding.kind(), FindingKind::Damaged | FindingKind::Unchecked)
+                    || (is_proved && *finding.code == code::SOURCE_UNPROVED)
+                {
                     continue;
                 }
                 // The copy is complete in any case, and some products always write zeros after their tar.
-                if finding.code.on_error == OnError::Inconclusive {
+                if finding.code.on_error == OnError::Inconclusive && finding.is_blocking() {
                     finding.severity = finding.severity.min(Severity::Warning);
                 }
                 finding.location.depth = outcome.depth;
@@ -123,10 +128,13 @@ fn add_content_findings(verified: Verified, outcome: &mut ReadOutcome) {
     let Some(evaluator) = verified.evaluator else { return };
 
     let mut evaluation = evaluator.finish(&outcome.facts(verified.inventory.entries, None, None));
+    for finding in &mut evaluation.content_findings {
+        verified.purposes.excuse(finding, evaluation.newest_member);
+    }
     for mut finding in relevant_rule_findings(&mut evaluation, FaultOrigin::of(outcome)) {
         // The walk has already warned about an irregular end.
         let is_new_damage = finding.kind() == FindingKind::Damaged && *finding.code != code::RULE_TAR_POLICY;
-        if is_new_damage || Area::of(finding.code) == Area::Checksum {
+        if is_new_damage || Area::of(finding.code) == Area::Checksum || *finding.code == code::SOURCE_UNPROVED {
             simplify_location(&mut finding.location, outcome.summary.map(|summary| summary.format));
             outcome.findings.push(finding);
         }
@@ -187,7 +195,7 @@ impl Sink for UniformSink {
 /// Passes everything that is written to the check.
 struct Tee<'a> {
     out: &'a mut dyn Write,
-    check: &'a ConsumerThread<Result<Vec<Finding>, Error>>,
+    check: &'a ConsumerThread<Result<ReadOutcome, Error>>,
 }
 
 impl Write for Tee<'_> {

@@ -117,6 +117,7 @@ impl ReadArchive {
             is_in_use: self.in_use.is_some(),
             accepts_end: !evaluation.rule_sets.iter().any(|set| set.has_product_rules)
                 && is_irregular_end_accepted(&self.read_outcome.findings, &options.severities),
+            ignores_end: options.severities.get(&code::RULE_TAR_POLICY) == Some(Severity::Info),
             allows_zeros_at_end: applied.iter().any(|set| allows_zeros_at_end(set)),
             needs_no_end_marker: (allows_unknown(options) || self.read_outcome.records.is_published)
                 && options.severities.get(&code::SQL_NO_END).is_none(),
@@ -158,6 +159,7 @@ impl ReadArchive {
             skipped.extend(verified.survey.as_ref().and_then(|survey| survey.add_facts(&mut structure)));
             ungraded.extend(skipped.iter().map(SkippedCheck::finding));
         }
+        require_own_checks(&mut ungraded, &applied, options);
         let unlisted_rules =
             if structure.link == ChainLink::Incremental { &evaluation.unlisted_rules[..] } else { &[] };
         let policy = PolicyFindings::new(&ungraded, &applied, unlisted_rules, &options.severities);
@@ -286,6 +288,7 @@ impl ReadArchive {
 
         let in_use = self.in_use.take().map(|message| Finding::new(&code::SOURCE_CHANGED, Location::whole(), message));
         let mut findings = Vec::from_iter(in_use);
+        findings.extend(self.read_outcome.lack_of_proof(&options.severities));
         for layer in &mut self.read_outcome.layers {
             findings.append(&mut layer.findings);
         }
@@ -409,6 +412,20 @@ fn applied_rule_sets(evaluation: &Evaluation, options: &VerifyOptions) -> Vec<Ar
     let mut sets = options.candidate_rules();
     sets.retain(|set| evaluation.rule_sets.iter().any(|applied| applied.id == set.id()));
     sets
+}
+
+/// Makes it an error that a limit has stopped a check which one of the user's rules asks for.
+fn require_own_checks(findings: &mut [Finding], applied: &[Arc<RuleSet>], options: &VerifyOptions) {
+    if options.severities.get(&code::LIMIT_SKIPPED).is_some() {
+        return;
+    }
+    for finding in findings.iter_mut().filter(|finding| *finding.code == code::LIMIT_SKIPPED) {
+        let is_own = finding.rule.as_ref().is_some_and(|rule| applied.iter().any(|set| set.has_own_rule(rule)));
+        let is_lowered = applied.iter().any(|set| set.lowered_severities().any(|(code, _)| code == finding.code));
+        if is_own && !is_lowered && finding.severity == Severity::Warning {
+            finding.severity = Severity::Error;
+        }
+    }
 }
 
 /// Whether a finding is an error that would remain with the vendor's check alone.

@@ -5,7 +5,7 @@
 //! those that do not concern it.
 
 use veritar_core::code::{self, Code, OnError, Severity};
-use veritar_core::{ArchiveCondition, Area, Finding};
+use veritar_core::{ArchiveCondition, Area, Finding, FindingKind};
 use veritar_envelope::Format;
 use veritar_rule::Evaluation;
 
@@ -23,6 +23,8 @@ pub(crate) struct Grading {
     pub(crate) is_in_use: bool,
     /// Whether no product's rules apply, and the user has accepted all that is irregular about the end of the archive.
     pub(crate) accepts_end: bool,
+    /// Whether the user has made the rules' error about an irregular end a note. Its warnings then say nothing new.
+    pub(crate) ignores_end: bool,
     /// Whether extra zeros at the end are normal for the product that wrote the archive, according to its rule set.
     pub(crate) allows_zeros_at_end: bool,
     /// Whether a receipt proves that `veritar backup command` has verified and published these bytes. That command
@@ -55,6 +57,8 @@ impl Grading {
             self.format == Some(Format::File) && !self.is_complete
         } else if code == &code::RULE_TAR_POLICY {
             self.accepts_end
+        } else if [&code::TAR_END_MISSING, &code::TAR_TRAILING].contains(&code) {
+            self.ignores_end
         } else if code == &code::SQL_NO_END {
             self.needs_no_end_marker
         } else if code == &code::RULES_NONE {
@@ -108,7 +112,17 @@ pub(crate) fn relevant_rule_findings(rules: &mut Evaluation, origin: FaultOrigin
     about_content.retain(|finding| !Area::of(finding.code).is_irrelevant_to_extraction());
     about_content.append(&mut rules.content_findings);
 
-    about_container.into_iter().chain(about_content.into_iter().map(move |mut finding| {
+    let shows_change = |finding: &&Finding| {
+        finding.severity == Severity::Error
+            && finding.kind() == FindingKind::Damaged
+            && ![&code::CHECKSUM_MISMATCH, &code::SQL_MESSAGE].contains(&finding.code)
+    };
+    let doubt = about_content.iter().find(shows_change).filter(|_| origin == FaultOrigin::Unknown).map(|damage| {
+        let message = "the file is damaged, and no checksum shows that it was archived like that";
+        Finding::new(&code::SOURCE_UNPROVED, damage.location.clone(), message)
+    });
+
+    about_container.into_iter().chain(doubt).chain(about_content.into_iter().map(move |mut finding| {
         let is_damage = finding.code.on_error == OnError::Fail;
         let is_unread = !is_damage && Area::of(finding.code).is_unread_if_inconclusive();
         // Without another checksum, a list in the archive is the only evidence for its content.

@@ -54,6 +54,7 @@
 //! - A repaired archive is encrypted with the session key of the damaged one, because the certificates of its
 //!   recipients are rarely at hand during a restore.
 
+mod ambiguous_checksums;
 mod archive;
 mod backup_manifest;
 mod census;
@@ -105,6 +106,7 @@ mod survey;
 mod unchanged;
 mod verification;
 mod verifier;
+mod without_rules;
 mod zip_copy;
 
 pub use archive::Archive;
@@ -114,8 +116,8 @@ pub use compare::members::{
     PathFilter, Property, TooManyMembers,
 };
 pub use compare::{
-    ChecksumList, ChecksumScope, Comparison, ContentSummary, ListedOrigin, ListingError, Record, RecordedDigest,
-    is_jsonl, is_other_listing, is_reformatted_listing, read_jsonl, read_jsonl_of_several,
+    ChecksumList, ChecksumScope, Comparison, ContentSummary, ListedArchive, ListedOrigin, ListingError, Record,
+    RecordedDigest, is_jsonl, is_other_listing, is_reformatted_listing, read_jsonl, read_jsonl_of_several,
 };
 pub use content::ContentCounts;
 pub use deep_search::{

@@ -16,6 +16,9 @@ use veritar_envelope::{Format, Integrity, LayerReport, discard_untrusted, is_com
 use veritar_history::OtherFile;
 use veritar_rule::{ArchiveFacts, EndMarker};
 
+use veritar_io::ChecksumAlgorithms;
+
+use crate::ambiguous_checksums::ChecksumPass;
 use crate::compare::{Comparison, Record};
 use crate::digest::{ArchiveDigests, Digests};
 use crate::error::Damaged;
@@ -216,6 +219,8 @@ pub struct ReadOutcome {
     /// The damage that an ordinary read found after salvaging had given up at a limit. [`Unsettled::settle`] moves it
     /// to `findings`.
     pub(crate) damage_without_salvaging: Vec<Finding>,
+    /// The facts about the container, if it was copied instead of walked.
+    pub(crate) copied: Option<ArchiveFacts>,
 }
 
 /// Says whether an archive is expected to be encrypted, and how serious it is if it is not.
@@ -258,18 +263,26 @@ pub(crate) struct ComparedRecords {
     pub(crate) has_matching_digest: bool,
     /// See [`Record::proves_publication`].
     pub(crate) is_published: bool,
+    /// The name of the first receipt or checksum file that could not be read.
+    pub(crate) unreadable: Option<String>,
 }
 
 impl ComparedRecords {
     /// Compares the archive file with its records. Nothing is compared if the file was not read to its end.
-    pub(crate) fn new(records: &[Record], file: &ArchiveDigests) -> Self {
+    pub(crate) fn new(records: &[Record], file: &ArchiveDigests, second_pass: Option<ChecksumPass>) -> Self {
         let Some(digests) = file.digests() else { return Self::default() };
+        let mut checksums = file.checksums().to_vec();
+        let untried = records.iter().map(|record| record.algorithms_to_try(&checksums));
+        let untried = untried.fold(ChecksumAlgorithms::default(), ChecksumAlgorithms::union);
+        if let Some(pass) = second_pass.filter(|_| !untried.is_empty()) {
+            checksums.extend(pass.run(untried));
+        }
 
         // `file` has one list of results for each record that contains signatures, in the order of the records.
         let mut signatures = file.signatures().iter();
         let compared = Self::of(records, |record| {
             let results = if record.signatures().is_some() { signatures.next() } else { None };
-            record.compare_all(&digests, file.checksums(), file.bytes(), results.map_or(&[], Vec::as_slice))
+            record.compare_all(&digests, &checksums, file.bytes(), results.map_or(&[], Vec::as_slice))
         });
         Self { is_published: records.iter().any(|record| record.proves_publication(&digests)), ..compared }
     }
@@ -304,7 +317,12 @@ impl ComparedRecords {
         let matching_list = matching.first().filter(|_| matching.iter().all(|record| record.may_be_outdated()));
 
         for (record, (mut comparison, findings)) in records.iter().zip(results) {
-            let is_mismatch = comparison.agrees == Some(false);
+            let is_unread = findings.iter().any(|finding| *finding.code == code::SOURCE_NOT_COMPARED);
+            if is_unread && !record.has_unsupported_algorithm() {
+                compared.unreadable.get_or_insert_with(|| record.origin.clone());
+            }
+            let differs = findings.iter().any(|finding| *finding.code == code::SOURCE_DIFFERS);
+            let is_mismatch = comparison.agrees == Some(false) || differs;
             let is_outdated = is_mismatch && compared.has_matching_digest && record.may_be_outdated();
             if is_outdated {
                 comparison.meaning = "outdated, because another recorded digest matches this file";
@@ -367,6 +385,7 @@ impl ReadOutcome {
     /// Adds the comparisons of single volumes or parts with their records, after the outcome has been settled.
     pub(crate) fn add_comparisons(&mut self, compared: ComparedRecords) {
         self.records.comparisons.extend(compared.comparisons);
+        self.records.unreadable = self.records.unreadable.take().or(compared.unreadable);
         self.findings.extend(compared.findings);
     }
 

@@ -5,9 +5,11 @@
 
 use std::io;
 
-use veritar_core::Finding;
+use veritar_core::{Finding, KnownSecrets, Limits};
+use veritar_envelope::TrustPolicy;
 use veritar_io::{ArchivePath, CHUNK_BYTES};
 
+use crate::ambiguous_checksums::ChecksumPass;
 use crate::archive::Archive;
 use crate::backup_manifest::{BackupManifest, sibling_names_without_signatures};
 use crate::compare::{Record, other_algorithms};
@@ -52,6 +54,7 @@ impl Archive {
             records.retain(|record| self.split.is_none() || record.has_record() || !record.may_be_outdated());
             let compared = compare_file(path, &records, options.threads)?;
             all.comparisons.extend(compared.comparisons);
+            all.unreadable = all.unreadable.or(compared.unreadable);
             for finding in compared.findings {
                 all.findings.push(Finding { message: format!("volume {path}: {}", finding.message), ..finding });
             }
@@ -71,7 +74,9 @@ pub(crate) fn compare_file(path: &ArchivePath, records: &[Record], threads: usiz
     let input_error = |error| Error::Input { archive: path.name(), error };
     while source.take(CHUNK_BYTES).map_err(input_error)?.is_some() {}
     source.check_unchanged().map_err(input_error)?;
-    Ok(ComparedRecords::new(records, &digests))
+    let (archive, limits, trust) = (Archive::of_file(path), Limits::default(), TrustPolicy::default());
+    let second_pass = ChecksumPass { archive, limits, trust, secrets: KnownSecrets::default() };
+    Ok(ComparedRecords::new(records, &digests, Some(second_pass)))
 }
 
 /// Reads the `backup_manifest` of an archive that `pg_basebackup --format tar` wrote.

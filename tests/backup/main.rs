@@ -21,6 +21,7 @@ mod hidden_names;
 mod images;
 mod joined_series;
 mod last_copies;
+mod leaks;
 mod levels;
 mod live_sqlite;
 mod lost_objects;

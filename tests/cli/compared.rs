@@ -178,7 +178,8 @@ fn lists_that_may_have_the_archive_are_reported() {
     ] {
         folder.write(name, &content);
         let (code, report) = folder.verify(&[]);
-        assert_eq!((code, has(&report, "source/not-compared")), (0, is_reported), "{name} {content}: {report}");
+        let expected = (if is_reported { 3 } else { 0 }, is_reported);
+        assert_eq!((code, has(&report, "source/not-compared")), expected, "{name} {content}: {report}");
         // One digest is enough.
         folder.write("backup.tar.sha256", &sha256);
         let is_list = name == "SHA256SUMS";
@@ -257,12 +258,13 @@ fn records_that_cannot_be_read_are_reported() {
     ] {
         folder.write(name, content);
         let (code, report) = folder.verify(&[]);
-        assert!(code == 0 && has(&report, "source/not-compared"), "{name}: {report}");
-        assert_eq!(folder.verify(&["--fail-on", "warning"]).0, 1);
+        assert!(code == 3 && has(&report, "source/not-compared"), "{name}: {report}");
+        assert_eq!(folder.verify(&["--severity", "source/unproved=warning"]).0, 0);
         folder.remove(name);
     }
     fs::create_dir(folder.path("SHA256SUMS")).unwrap();
     assert!(has(&folder.verify(&[]).1, "source/not-compared"));
+    fs::remove_dir(folder.path("SHA256SUMS")).unwrap();
     // A name that is too long for a file beside it.
     let long = folder.path(&format!("{}.tar", "x".repeat(248)));
     fs::copy(&folder.archive, &long).unwrap();
@@ -383,11 +385,7 @@ fn checksum_files_by_other_programs_are_read() {
             folder.write("SHA256SUMS", output.unwrap().stdout);
             let (code, report) = verify(path, &[]);
             assert_eq!(code, 0, "{report}");
-            if name == "b2sum" {
-                assert!(has(&report, "source/not-compared"), "another algorithm: {report}");
-            } else {
-                assert_eq!(report["compared"][0]["agrees"], true, "{name} {arguments:?}: {report}");
-            }
+            assert_eq!(report["compared"][0]["agrees"], true, "{name} {arguments:?}: {report}");
         }
     }
 }

@@ -5,6 +5,7 @@
 #![expect(clippy::unwrap_used, clippy::panic, reason = "tests fail by panicking")]
 #![expect(unreachable_pub, reason = "the modules of a test program are not exported")]
 
+mod added_rules;
 mod advice;
 mod agreement;
 mod audit_options;
@@ -42,6 +43,7 @@ mod rules_test;
 mod saved_texts;
 mod scale;
 mod secrets_in_urls;
+mod seen_faults;
 mod servers;
 mod shelf;
 mod short_reports;

@@ -66,16 +66,12 @@ fn a_given_list_and_the_lists_of_parts_can_have_any_algorithm() {
 }
 
 #[test]
-fn a_checksum_of_something_else_does_not_fail_an_intact_archive() {
-    if !program("b2sum") {
-        return;
-    }
+fn a_checksum_that_may_be_of_something_else_is_inconclusive() {
     for (record, code) in [
-        ("md5sum site/data > b/a.tar.md5", "warning[source/differs]"),
-        ("b2sum b/a.tar > b/checksums.txt", "warning[source/differs]"),
+        ("md5sum site/data > b/a.tar.md5", "error[source/differs]"),
         ("sha256sum b/a.tar | head -c 32 > b/a.tar.sha256", "warning[source/not-compared]"),
     ] {
-        let report = Shell::new(&format!("{TAR}; {record}")).ok("veritar verify --allow-unknown b/a.tar");
+        let report = Shell::new(&format!("{TAR}; {record}")).fails("veritar verify --allow-unknown b/a.tar", 3, &[]);
         assert!(report.contains(code), "{record}: {report}");
     }
 }

@@ -7,6 +7,9 @@ use support::shell::Shell;
 use veritar_core::unescaped;
 
 /// The directory `app`, and its backups of three days in `b`. The contract is missing from the last backup.
+/// Removes the fields that describe a listing instead of its members, which come last.
+const WITHOUT_MARKS: &str = r#"sed 's/,"filtered":.*/}/'"#;
+
 fn backups() -> Shell {
     Shell::new(
         r"mkdir -p b app/config app/files
@@ -51,8 +54,8 @@ fn selected_members_keep_their_digests_and_conditions() {
     shell.ok("gzip -d < a.tar.gz > damaged.tar; printf XXXX | dd of=damaged.tar bs=1 seek=520 conv=notrunc");
     for arguments in ["a.tar.gz --hash sha256,md5", "damaged.tar --salvage --hash sha256"] {
         let list = format!("veritar list --format jsonl {arguments}");
-        let (_, all, _) = shell.run(&list);
-        let (_, selected, _) = shell.run(&format!("{list} --only a.conf --only '*.pdf'"));
+        let (_, all, _) = shell.run(&format!("{list} | {WITHOUT_MARKS}"));
+        let (_, selected, _) = shell.run(&format!("{list} --only a.conf --only '*.pdf' | {WITHOUT_MARKS}"));
         let expected: Vec<_> = all.lines().filter(|line| line.contains("a.conf") || line.contains(".pdf")).collect();
         assert_eq!(expected.len(), 2, "{all}");
         assert_eq!(selected.lines().collect::<Vec<_>>(), expected);
@@ -67,7 +70,7 @@ fn json_has_the_objects_of_jsonl() {
         ("list a.tar.gz --frames", "frames"),
         ("find app.yml b", "members"),
     ] {
-        let lines = shell.lines(&format!("veritar {command} --format jsonl"));
+        let lines = shell.lines(&format!("veritar {command} --format jsonl | {WITHOUT_MARKS}"));
         assert_eq!(document(&shell.ok(&format!("veritar {command} --format json")))[array], Value::Array(lines));
     }
     let layers = document(&shell.ok("veritar list --layers --format json a.tar.gz"));

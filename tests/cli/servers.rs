@@ -105,7 +105,12 @@ fn no_result_is_reused_if_the_server_does_not_say_when_a_file_changes() {
     let dump = shell.ok(&format!("gzip -dc {}/good/shop.sql.gz", support::corpus().display()));
     let content = Arc::new(std::sync::Mutex::new(dump.clone()));
     let served = Arc::clone(&content);
-    let server = support::http::StandIn::start(move |_| (200, served.lock().unwrap().clone()));
+    let server = support::http::StandIn::start(move |request| {
+        match request.contains("shop.sql.") || !request.contains("shop.sql") {
+            true => (404, String::new()),
+            false => (200, served.lock().unwrap().clone()),
+        }
+    });
     let audit = format!("veritar audit {}/shop.sql --results results", server.url);
     // Without a time, the audit is undecided, but the dump passes.
     assert!(shell.fails(&audit, 3, &[]).contains("intact"));

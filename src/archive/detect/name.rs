@@ -145,6 +145,13 @@ impl<'a> FileName<'a> {
         split_suffix(without_layer_suffixes(self.name)).is_some_and(|(_, suffix)| is_one_of(suffix, known))
     }
 
+    /// Whether the name has the suffix of a dump and says that it is one, like `backup.sql` or `shop.dump`.
+    pub fn is_clearly_dump(self) -> bool {
+        let Some((stem, suffix)) = split_suffix(self.name) else { return false };
+        let has_suffix = matches!(role_of(suffix), Some(SuffixRole::Dump | SuffixRole::Sql | SuffixRole::Rdb));
+        has_suffix && self.promise == ExpectedContent::Dump && mentions_backup(self.name) && !is_migration(stem)
+    }
+
     /// Whether the name is like `export.json` or `db-2026-12-01.xml`.
     pub(super) fn suggests_export(self) -> bool {
         let is_database = self.name.starts_with(b"db.") || self.name.starts_with(b"database.");
@@ -268,11 +275,14 @@ fn mentions_backup(name: &[u8]) -> bool {
     contains(name, "backup") || contains(name, "dump")
 }
 
-/// Whether a stem contains a date such as `2026-12-01` or `20261201`. Names that begin with a digit and contain
-/// lower-case letters are excluded, because database migrations are named like that.
+/// Whether a stem contains a date such as `2026-12-01` or `20261201`, and is not that of a migration.
 fn is_dated(stem: &[u8]) -> bool {
-    let is_migration = stem.first().is_some_and(u8::is_ascii_digit) && stem.iter().any(u8::is_ascii_lowercase);
-    !is_migration && has_month_date(stem)
+    !is_migration(stem) && has_month_date(stem)
+}
+
+/// The names of database migrations begin with a digit and contain lower-case letters.
+fn is_migration(stem: &[u8]) -> bool {
+    stem.first().is_some_and(u8::is_ascii_digit) && stem.iter().any(u8::is_ascii_lowercase)
 }
 
 /// Whether `text` contains `word`, in any case.

@@ -85,6 +85,16 @@ struct Values {
     default_acl: Option<Vec<u8>>,
 }
 
+/// Whether only [`MetadataPolicy::Privileged`] restores `entry` completely.
+pub fn needs_privileges(entry: &Entry<'_>) -> bool {
+    match entry.kind {
+        EntryKind::Character => entry.device != Some(WHITEOUT),
+        EntryKind::Block => true,
+        EntryKind::Directory => false,
+        _ => entry.mode & (SETUID | SETGID) != 0 || attribute_value(entry, CAPABILITIES).is_some(),
+    }
+}
+
 /// Derives the [`Metadata`] of members.
 pub(super) struct MetadataReader {
     policy: MetadataPolicy,

@@ -38,7 +38,7 @@ use problems::{MemberName, Problems, Rejection};
 use writers::{NewFile, Writers};
 
 pub use acl::acl_to_binary;
-pub use metadata::{MetadataPolicy, OwnerSource};
+pub use metadata::{MetadataPolicy, OwnerSource, needs_privileges};
 pub use problems::{RefusalReason, RefusedMember, UnpackError, UnpackWarning, WarningCount};
 pub use staging::{INCOMPLETE_MARKER, Staging, TargetError};
 

@@ -3,7 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use veritar_core::{Finding, Location, code, escaped_short, shell_quoted};
-use veritar_history::document::ArchiveRecord;
+use veritar_history::document::{ArchiveRecord, Database, DatabaseKind};
 use veritar_history::{document, short_name, strays};
 
 use super::grouping::Group;
@@ -15,9 +15,32 @@ impl<'a> AllSeries<'a> {
     pub(super) fn compare_series(&self, listed: &mut [Series], details: &dyn Details) {
         runs::report_incomplete(&mut Vec::from_iter(&mut *listed), self.options, details);
 
+        self.report_lack_of_tables(listed);
         self.warn_of_strays(listed);
         self.warn_of_broad_acceptances(listed);
         self.mute_routine_warnings(listed);
+    }
+
+    /// One database without tables is normal beside others. If no dump has a table, the job probably has the wrong one.
+    fn report_lack_of_tables(&self, listed: &mut [Series]) {
+        let lacks_tables = |record: &ArchiveRecord| record.has_problem(&code::DUMP_NO_TABLE);
+        let has_only_roles = |record: &ArchiveRecord| {
+            let is_empty_server = |dump: &Database| dump.kind == DatabaseKind::PostgresServer && dump.is_empty;
+            record.facts().other_databases.iter().any(is_empty_server) && !record.has_problem(&code::DUMP_NO_ROWS)
+        };
+        let mut existing = self.records.iter().filter(|record| !record.is_deleted);
+        if !existing
+            .all(|record| record.packaging().is_single_file() && (lacks_tables(record) || has_only_roles(record)))
+        {
+            return;
+        }
+        for series in listed {
+            let newest = series.newest().and_then(|newest| self.records.get(newest.record?));
+            if newest.is_some_and(lacks_tables) {
+                let message = "the audit has found only dumps, and none of them has a table";
+                series.add(Finding::new(&code::AUDIT_NO_TABLE, Location::whole(), message), self.options);
+            }
+        }
     }
 
     /// Marks the warnings that a quiet audit never prints.

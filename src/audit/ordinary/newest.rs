@@ -7,9 +7,11 @@ use std::collections::BTreeSet;
 use std::path::Path;
 
 use veritar_core::code::{self, Code};
-use veritar_core::{Finding, parent_path_str};
+use veritar_core::{Finding, Location, parent_path_str};
 use veritar_history::TimeSource;
 use veritar_history::document::ArchiveRecord;
+
+use veritar_history::ChainLink;
 
 use super::checks::Role;
 use super::grouping::{File, Group, Member};
@@ -30,6 +32,26 @@ pub struct NewestChain {
     pub findings: Vec<Finding>,
     /// The number of archives in the series, if only their modification times show which is the newest.
     pub chosen_by_file_time_among: Option<usize>,
+}
+
+impl NewestChain {
+    /// Returns the chain of an archive that the user has named, which is restored alone.
+    pub(crate) fn of_named(position: usize, record: &ArchiveRecord) -> Self {
+        // The level in a receipt overrules the listings, in which tar marks excluded files as unchanged.
+        let is_incremental = match record.receipt.as_ref().and_then(|receipt| receipt.chain.as_ref()) {
+            Some(chain) => chain.is_incremental,
+            None => record.facts().link == ChainLink::Incremental,
+        };
+        let lone_increment = is_incremental.then(|| {
+            let message = "the archive is incremental, so it restores only a part of the backup by itself";
+            let fix = "Rehearse the directory that also has its full backup and the increments before it.";
+            Finding {
+                fix: Some(fix.to_owned()),
+                ..Finding::new(&code::REHEARSE_UNCONFIRMED, Location::whole(), message)
+            }
+        });
+        Self { positions: vec![position], findings: Vec::from_iter(lone_increment), ..Self::default() }
+    }
 }
 
 /// The chains as far as they are known. They are final if no further archive is needed.

@@ -90,7 +90,7 @@ pub(super) fn has_gaps(census: &Census) -> bool {
 
 impl PathHistory {
     pub(super) fn within(results: &ResultStorage) -> io::Result<Self> {
-        Ok(Self { storage: results.subdirectory(DIRECTORY, Readers::Everyone)? })
+        Ok(Self { storage: results.subdirectory(DIRECTORY, Readers::UsersOfDirectory)? })
     }
 
     /// Records that an archive was seen. `stem` is the start of the names of all files about its path.

@@ -4,7 +4,7 @@
 
 use std::collections::BTreeSet;
 use std::io::{self, Write};
-use std::os::unix::fs::{MetadataExt as _, PermissionsExt as _};
+use std::os::unix::fs::{DirBuilderExt as _, MetadataExt as _, PermissionsExt as _};
 use std::path::{Path, PathBuf};
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Mutex, PoisonError};
@@ -103,6 +103,14 @@ fn unsafe_ancestor(directory: &Path) -> Option<PathBuf> {
     None
 }
 
+/// Creates `directory` for its owner alone, because results name tables and files. Its parents get the usual mode.
+fn create_private(directory: &Path) -> io::Result<()> {
+    if let Some(parent) = directory.parent() {
+        std::fs::create_dir_all(parent)?;
+    }
+    std::fs::DirBuilder::new().recursive(true).mode(Mode::RWXU.as_raw_mode().into()).create(directory)
+}
+
 /// Creates a subdirectory for the same users as its parent. Otherwise, one command that root runs could lock out the
 /// user of the nightly audit.
 fn create_like_parent(parent: &Path, name: &str) -> io::Result<()> {
@@ -127,7 +135,7 @@ impl ResultStorage {
         let target = match place {
             ArchivePath::File(directory) => {
                 let shown = escaped_path(directory);
-                let created = std::fs::create_dir_all(directory).and_then(|()| std::fs::metadata(directory));
+                let created = create_private(directory).and_then(|()| std::fs::metadata(directory));
                 let mode = created.map(|directory| directory.permissions().mode()).map_err(|error| {
                     AuditError::Usage(format!("failed to create the results directory {shown}: {error}"))
                 })?;
@@ -154,7 +162,7 @@ impl ResultStorage {
                 )));
             }
         };
-        Ok(Self::at(target, Readers::Everyone)?)
+        Ok(Self::at(target, Readers::UsersOfDirectory)?)
     }
 
     /// Opens a subdirectory, and creates it if necessary.

@@ -1,6 +1,8 @@
 //! Compares an archive that has passed with the earlier backups, before it is published.
 
+use veritar_core::code::Severity;
 use veritar_history::document::{Receipt, RunFinding};
+use veritar_history::judgement::Objection;
 use veritar_verify::Verification;
 
 use super::chain::{CensusUse, ChainWatch, advice_on_level, report_waiting_archives};
@@ -31,6 +33,9 @@ pub(super) fn compare_with_earlier(
     let predicted = pruner.predict_after(&assume_passed(receipt, series));
     let is_damaged = |earlier: &Receipt| pruner.knows_damage(earlier, &series.archive_decisions);
     result.objections = record_readiness(receipt, series, is_damaged, options);
+    let errors = outcome.findings.iter().filter(|finding| finding.severity == Severity::Error);
+    let unfinished = errors.filter(|error| !error.code.is_nonblocking_fault());
+    result.objections.extend(unfinished.map(Objection::of_unfinished_check));
     report_waiting_archives(receipt, &predicted, series, directory);
     result.level_advice = advice_on_level(receipt, &predicted);
     // The disk is filling up, so each run warns anew.

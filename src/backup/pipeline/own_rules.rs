@@ -1,4 +1,4 @@
-//! Handles the warnings about the user's rules. None of them rejects a backup.
+//! Decides which findings reject a backup, and warns about rule files that have not applied.
 
 use veritar_core::code::{self, Code, Severity};
 use veritar_history::cluster::PartKind;
@@ -17,9 +17,19 @@ const NEVER_REJECTING: [&Code; 6] = [
 
 /// Returns the verdict that decides whether the archive is published.
 pub(super) fn verdict_for_publishing(outcome: &Verification, options: &VerifyOptions) -> Verdict {
-    let mut warnings = outcome.findings.iter().filter(|finding| finding.severity == Severity::Warning);
+    let mut graded = outcome.findings.clone();
+    for finding in graded.iter_mut().filter(|finding| !finding.is_blocking()) {
+        // A user who has made the finding an error wants the archive rejected.
+        if options.severities.get(finding.code) != Some(Severity::Error) {
+            finding.severity = finding.severity.min(Severity::Warning);
+        }
+    }
+    let mut warnings = graded.iter().filter(|finding| finding.severity == Severity::Warning);
     let fails_on_warning = options.fail_on_warning && warnings.any(|warning| !NEVER_REJECTING.contains(&warning.code));
-    Verdict::of(&outcome.findings, fails_on_warning)
+    match Verdict::of(&graded, fails_on_warning) {
+        Verdict::Pass => Verdict::Pass,
+        _ => Verdict::of(&outcome.findings, fails_on_warning),
+    }
 }
 
 /// Warns about each rule file that has not applied. The backups of a cluster often share their options, so a file for

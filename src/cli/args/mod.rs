@@ -31,6 +31,9 @@ use clap::{Args as ClapArgs, ValueEnum};
 use veritar_core::{Opening, PrintedCommand};
 use veritar_history::{AcceptedLoss, GroupRule, Grouping, ItemChoices, SeriesTable, SeriesTables};
 use veritar_io::ArchivePath;
+use veritar_verify::SeverityOverrides;
+
+use crate::cli::terminal::exit::CliError;
 
 use super::terminal::json_layout::JsonLayout;
 use super::terminal::output::When;
@@ -91,6 +94,23 @@ impl ReadArgs {
     pub(crate) fn command(&self, subcommand: &'static str, archive: &ArchivePath) -> PrintedCommand {
         let command = archive.add_to(PrintedCommand::new(subcommand)).opening(&self.opening());
         command.options("--certificate", &self.certificate).options("--inside", &self.inside)
+    }
+}
+
+/// The option of the commands that read an archive without applying rules.
+#[derive(Debug, ClapArgs)]
+pub(crate) struct AcceptArgs {
+    /// Lower the severity of a finding code to warning or info (repeatable)
+    ///
+    /// Use this to accept an archive that you have checked in another way. For example, `--severity
+    /// rule/archive-form=warning` accepts a tar without an end marker. You cannot lower an error about certain damage.
+    #[arg(long, value_name = "CODE=SEVERITY", help_heading = "Trust", hide_short_help = true)]
+    severity: Vec<String>,
+}
+
+impl AcceptArgs {
+    pub(crate) fn severities(&self) -> Result<SeverityOverrides, CliError> {
+        options::severities(&self.severity)
     }
 }
 
@@ -274,9 +294,10 @@ pub(crate) struct CheckArgs {
     /// applies no product's rules, but still checks the archive for damage. That check includes the dumps and databases
     /// in the archive.
     ///
-    /// A file alone replaces the rules of products. With `--rules auto --rules FILE`, it is added to them for the
-    /// archives of its `product`, or where its `[detect]` matches. `vendor-ucp`, `vendor-dtr` and `vendor-dtr-images`
-    /// check only for damage, and for the names and counts in the vendor's manual.
+    /// A file applies to every archive, and so do the rules of a product that veritar recognises. Add `--rules none` to
+    /// leave those out. With `--rules auto --rules FILE`, the file applies only to the archives of its `product`, or
+    /// where its `[detect]` matches. `vendor-ucp`, `vendor-dtr` and `vendor-dtr-images` check only for damage, and for
+    /// the names and counts in the vendor's manual.
     ///
     /// This option can be repeated. The environment variable VERITAR_RULES can also set it.
     #[arg(long, value_name = "ID|FILE", env = "VERITAR_RULES", hide_env = true, help_heading = "Checks")]

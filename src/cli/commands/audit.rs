@@ -189,10 +189,6 @@ fn check_names(args: &AuditArgs, audit: &Audit, records: &[ArchiveRecord]) -> Re
     }
     // A site may set these once for all its directories, which must not cause a mail every night.
     if !args.reading.effort.quiet {
-        let skips_rules = |record: &ArchiveRecord| !record.is_deleted && record.facts().skips_product_rules;
-        if !args.checks.rules.iter().any(|name| name == "none") && records.iter().any(skips_rules) {
-            output::print_note("the built-in rules of products were skipped; `--rules auto` adds them");
-        }
         for name in &audit.series.unknown_items {
             let name = escaped(name.as_bytes());
             output::print_warning(&format!(

@@ -11,7 +11,9 @@ use veritar_core::code::{self, OnError, Severity};
 use veritar_core::{ArchiveCondition, Finding, KnownSecrets, SecretProvider, escaped, escaped_message};
 use veritar_history::OtherFile;
 use veritar_report::escape_workflow_commands;
-use veritar_verify::{Archive, ArchiveReader, Inspection, OuterArchive, ReadOptions, ReadOutcome, Reliance, Settled};
+use veritar_verify::{
+    Archive, ArchiveReader, Inspection, OuterArchive, ReadOptions, ReadOutcome, Reliance, Settled, SeverityOverrides,
+};
 
 use crate::cli::args::{self, options};
 use crate::cli::terminal::exit::CliError;
@@ -48,9 +50,9 @@ pub(crate) fn inspect<S: Sink, T>(
     secrets: &mut dyn SecretProvider,
     new_sink: impl FnOnce(&ArchiveReader) -> S,
     finish: impl FnOnce(S) -> Result<T, CliError>,
-) -> Result<Inspected<T>, CliError> {
+) -> Result<Unreported<T>, CliError> {
     let _bar = progress_bar(&archive, typed, options);
-    read(archive, reliance, &options::inside(typed), options, secrets, new_sink, finish)?.report(ArchiveCount::One)
+    read(archive, reliance, &options::inside(typed), options, secrets, new_sink, finish)
 }
 
 /// Returns the secrets for inner archives. Without one, an encrypted member is reported as not read.
@@ -65,7 +67,7 @@ pub(crate) fn progress_bar(archive: &Archive, typed: &args::ReadArgs, options: &
     Bar::start(typed.effort.shows_progress(), archive.name(), &BatchProgress::of(&options.progress))
 }
 
-/// Like [`inspect`], but shows no progress bar and prints no findings.
+/// Like [`inspect`], but shows no progress bar.
 pub(crate) fn read<S: Sink, T>(
     archive: Archive,
     reliance: Reliance,
@@ -108,14 +110,19 @@ impl<T> Unreported<T> {
         matches!(&self.0.innermost, Some(Ok(archive)) if archive.outcome.other_file() == Some(OtherFile::Intact))
     }
 
-    /// Reports the findings about the outer archives.
+    /// Grades all findings, and reports those about the outer archives.
     ///
     /// A command that reads several archives has not shown any content yet, so it needs no warning about forged output.
-    pub(crate) fn report(self, command_reads: ArchiveCount) -> Result<Inspected<T>, CliError> {
+    pub(crate) fn report(
+        self,
+        command_reads: ArchiveCount,
+        severities: &SeverityOverrides,
+    ) -> Result<Inspected<T>, CliError> {
         let count = if self.0.outer.is_empty() { command_reads } else { ArchiveCount::Several };
         let mut outer = ArchiveCondition::Intact;
         for OuterArchive { result, .. } in self.0.outer {
-            let (outcome, content) = result.into_parts();
+            let (mut outcome, content) = result.into_parts();
+            outcome.grade(severities);
             if command_reads == ArchiveCount::One {
                 warn_if_untrusted(&outcome);
             }
@@ -126,7 +133,11 @@ impl<T> Unreported<T> {
                 return Ok(Inspected { outer, archive: None, count });
             }
         }
-        Ok(Inspected { outer, archive: self.0.innermost.transpose()?, count })
+        let mut archive = self.0.innermost.transpose()?;
+        if let Some(archive) = &mut archive {
+            archive.outcome.grade(severities);
+        }
+        Ok(Inspected { outer, archive, count })
     }
 }
 

@@ -8,8 +8,8 @@ use veritar_envelope::{TrustPolicy, Unwrapped, open_layers};
 use veritar_io::{ArchivePath, MemorySource};
 use veritar_report::is_json_listing;
 use veritar_verify::{
-    Archive, Digests, Error, ListedOrigin, ListingError, ReadOptions, has_archive_suffix, is_jsonl, is_other_listing,
-    is_reformatted_listing, read_jsonl, read_jsonl_of_several,
+    Archive, Digests, Error, ListedArchive, ListedOrigin, ListingError, ReadOptions, has_archive_suffix, is_jsonl,
+    is_other_listing, is_reformatted_listing, read_jsonl, read_jsonl_of_several,
 };
 
 use crate::cli::terminal::exit::CliError;
@@ -142,12 +142,12 @@ pub(crate) struct SavedListing {
 }
 
 impl SavedListing {
-    /// Passes each member with its digests to `receive`, until that returns `Break`. Returns the condition that the
-    /// archive had when it was listed.
+    /// Passes each member with its digests to `receive`, until that returns `Break`. Returns what the listing
+    /// says about the archive.
     pub(crate) fn read(
         self,
         receive: impl FnMut(&Entry<'_>, Digests) -> ControlFlow<()>,
-    ) -> Result<ArchiveCondition, CliError> {
+    ) -> Result<ListedArchive, CliError> {
         read_jsonl(self.lines, receive).map_err(|error| listing_error(self.name, error))
     }
 
@@ -167,10 +167,14 @@ fn listing_error(name: String, error: ListingError) -> CliError {
     }
 }
 
-/// Warns if the saved listing that goes by `name` is not that of an intact archive.
-pub(crate) fn warn_about_listed_archive(name: &str, condition: ArchiveCondition) {
-    if condition != ArchiveCondition::Intact {
-        let (name, predicate) = (escaped(name.as_bytes()), condition.predicate());
+/// Warns if the saved listing that goes by `name` may not have all members of an intact archive.
+pub(crate) fn warn_about_listed_archive(name: &str, listed: ListedArchive) {
+    let name = escaped(name.as_bytes());
+    if listed.condition != ArchiveCondition::Intact {
+        let predicate = listed.condition.predicate();
         output::print_warning(&format!("{name}: the listing may be incomplete, because its archive {predicate}"));
+    }
+    if let Some(gap) = listed.gap() {
+        output::print_warning(&format!("{name}: the listing {gap}, so the paths that it lacks are unknown"));
     }
 }

@@ -17,12 +17,25 @@ pub enum ChecksumAlgorithm {
     Sha384,
     /// SHA-512.
     Sha512,
+    /// SHA3-512.
+    Sha3_512,
+    /// BLAKE2b with 512 bits, as `b2sum` writes it.
+    Blake2b,
 }
 
 impl ChecksumAlgorithm {
     /// All algorithms, the weakest first.
-    pub const ALL: [Self; 7] =
-        [Self::Crc32c, Self::Md5, Self::Sha1, Self::Sha224, Self::Sha256, Self::Sha384, Self::Sha512];
+    pub const ALL: [Self; 9] = [
+        Self::Crc32c,
+        Self::Md5,
+        Self::Sha1,
+        Self::Sha224,
+        Self::Sha256,
+        Self::Sha384,
+        Self::Sha512,
+        Self::Sha3_512,
+        Self::Blake2b,
+    ];
 
     /// Returns the name that messages use.
     pub fn as_str(self) -> &'static str {
@@ -34,6 +47,8 @@ impl ChecksumAlgorithm {
             Self::Sha256 => "SHA-256",
             Self::Sha384 => "SHA-384",
             Self::Sha512 => "SHA-512",
+            Self::Sha3_512 => "SHA3-512",
+            Self::Blake2b => "BLAKE2b",
         }
     }
 
@@ -46,7 +61,7 @@ impl ChecksumAlgorithm {
             Self::Sha224 => 28,
             Self::Sha256 => 32,
             Self::Sha384 => 48,
-            Self::Sha512 => 64,
+            Self::Sha512 | Self::Sha3_512 | Self::Blake2b => 64,
         }
     }
 
@@ -70,6 +85,8 @@ impl ChecksumAlgorithm {
             "sha256" | "256" => Some(Self::Sha256),
             "sha384" | "384" => Some(Self::Sha384),
             "sha512" | "512" => Some(Self::Sha512),
+            "sha3512" => Some(Self::Sha3_512),
+            "blake2b" | "blake2b512" => Some(Self::Blake2b),
             _ => None,
         }
     }

@@ -28,6 +28,11 @@ impl Finding {
         self.severity == Severity::Error && self.policy.is_none() && self.code != code::RULE_TOO_OLD.id
     }
 
+    /// Whether it is an error despite which the archive can have been published.
+    pub fn is_nonblocking_fault(&self) -> bool {
+        self.severity == Severity::Error && code::find(&self.code).is_some_and(|code| code.is_nonblocking_fault())
+    }
+
     /// Whether it only says that a signature which the user demands has not been found.
     pub fn doubts_only_origin(&self) -> bool {
         self.is_defect() && [code::OPENPGP_UNSIGNED.id, code::AUDIT_NOT_APPLIED.id].contains(&&*self.code)

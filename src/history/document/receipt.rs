@@ -341,8 +341,10 @@ impl Receipt {
                 let databases = std::mem::take(&mut archive.databases);
                 let ArchiveRecord { bytes, accounts, .. } = *archive;
                 let rules = archive.rules.drain(..).map(Rule::without_details).collect();
-                let findings =
-                    archive.findings.extract_if(.., |finding| finding.code == code::RULE_SHRUNK.id).collect();
+                archive
+                    .findings
+                    .retain(|finding| finding.code == code::RULE_SHRUNK.id || finding.is_nonblocking_fault());
+                let findings = archive.findings.split_off(0);
                 *archive =
                     ArchiveRecord { bytes, accounts, databases, facts, rules, findings, ..ArchiveRecord::default() };
             }

@@ -1,12 +1,13 @@
 //! Removes the passwords that earlier releases have stored with the commands in a receipt.
 
-use veritar_io::process::{MaskedCommand, Redactor, program_name};
+use veritar_io::process::{MaskedCommand, Redactor, mask_output, program_name};
 
 use super::Receipt;
 
 impl Receipt {
     /// Gives the commands, their digests and the messages the form in which they are written today.
     pub(super) fn mask_passwords(&mut self) {
+        self.mask_output();
         let mut lines: Vec<String> = self.ran.iter().map(|ran| ran.command.clone()).collect();
         lines.extend(self.troubles.iter().filter_map(|trouble| missing_command(trouble)));
 
@@ -23,6 +24,18 @@ impl Receipt {
             if masked.line != line {
                 self.mask_texts(&line, &masked);
                 self.mask_digests(&line);
+            }
+        }
+    }
+
+    fn mask_output(&mut self) {
+        for said in self.ran.iter_mut().flat_map(|ran| &mut ran.said) {
+            let masked = String::from_utf8_lossy(&mask_output(said.as_bytes(), &mut Vec::new())).into_owned();
+            if masked != *said {
+                for message in self.troubles.iter_mut().chain(&mut self.warnings) {
+                    *message = message.replace(said.as_str(), &masked);
+                }
+                *said = masked;
             }
         }
     }

@@ -90,6 +90,9 @@ pub struct Facts {
     /// Whether the user has chosen other rules in place of those of the products.
     #[serde(skip_serializing_if = "std::ops::Not::not")]
     pub skips_product_rules: bool,
+    /// Whether the archive has devices, setuid or setgid files, or files with capabilities.
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    pub has_privileged_members: bool,
     /// The dumps and databases that the field `databases` does not list. An empty `member` is the backup itself.
     #[serde(skip_serializing_if = "Vec::is_empty", deserialize_with = "known_databases")]
     pub other_databases: Vec<Database>,

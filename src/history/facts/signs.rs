@@ -20,8 +20,13 @@ const LOSS_WARNINGS: [&Code; 7] = [
 ];
 
 /// The findings about an empty member. They are normal for some sources, so they only suggest a loss when they are new.
-const EMPTINESS_FINDINGS: [&Code; 4] =
-    [&code::CONTENT_EMPTY_ARCHIVE, &code::CONTENT_NO_BACKUP, &code::DUMP_NO_ROWS, &code::DUMP_NO_TABLE];
+const EMPTINESS_FINDINGS: [&Code; 5] = [
+    &code::CONTENT_EMPTY_ARCHIVE,
+    &code::CONTENT_EMPTY_DUMP,
+    &code::CONTENT_NO_BACKUP,
+    &code::DUMP_NO_ROWS,
+    &code::DUMP_NO_TABLE,
+];
 
 /// Whether `code` is one of the warnings that data may have been lost. Receipts store these warnings, so the list
 /// cannot follow the kinds of findings. An outer archive inherits them.

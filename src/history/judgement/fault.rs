@@ -1,7 +1,7 @@
 //! Defines what can be wrong with the data of an intact backup.
 
 use veritar_core::code::{self, Code};
-use veritar_core::{counted, escaped, human_bytes};
+use veritar_core::{PrintedCommand, counted, escaped, human_bytes};
 
 use crate::baseline::{AcceptedLoss, Loss};
 use crate::trend::Shrinkage;
@@ -15,6 +15,8 @@ pub enum Fault {
     Shrunk(Quantity, Shrinkage),
     /// The file with this escaped path was rewritten while it was read.
     Torn(String),
+    /// It was published despite an error with this code and this escaped message.
+    Found(&'static Code, String),
 }
 
 /// An amount that is followed from backup to backup.
@@ -33,6 +35,7 @@ impl Fault {
             Self::Lost(loss) => loss.code(),
             Self::Shrunk(..) => &code::AUDIT_NEWEST_SHRUNK,
             Self::Torn(_) => &code::AUDIT_CHANGED_FILE,
+            Self::Found(code, _) => code,
         }
     }
 
@@ -49,6 +52,7 @@ impl Fault {
                 format!("{archive} has {} in etcd, usually {usual}", counted(*value, "key"))
             }
             Self::Torn(path) => format!("{path} was rewritten while it was read, so its copy may be corrupt"),
+            Self::Found(_, message) => format!("{archive}: {message}"),
         }
     }
 
@@ -59,6 +63,7 @@ impl Fault {
             Self::Shrunk(_, shrinkage) => AcceptedLoss::exact("", shrinkage.since.unwrap_or_default(), series).option(),
             // A file that is in use is torn every night, so the option names no time.
             Self::Torn(path) => AcceptedLoss::parse(path).option(),
+            Self::Found(code, _) => format!("--severity {}=info", code.id),
         }
     }
 
@@ -73,6 +78,10 @@ impl Fault {
                 "stop the program that writes it, or back up a snapshot or a dump; if a mixed copy does no harm, add \
                  `{option}` to the job"
             ),
+            Self::Found(code, _) => {
+                let explain = PrintedCommand::new("explain").operand(code.id);
+                format!("`{explain}` has the remedy; if it does no harm, add `{option}` to the job")
+            }
         }
     }
 }

@@ -152,15 +152,21 @@ pub fn start_of_chain(runs: &[Run], mut position: usize) -> Result<usize, Broken
     }
 }
 
-/// An increment inherits only the size of its full backup. It has the losses of its chain itself, and a file that was
-/// torn in one link is stored again in the next.
+/// An increment inherits the size of its full backup, and the errors in all links. It has the losses of its chain
+/// itself, and a file that was torn in one link is stored again in the next.
 fn faults_of(runs: &[Run], position: usize) -> Vec<(usize, Fault)> {
     let mut faults = Vec::new();
-    if let Ok(full) = start_of_chain(runs, position)
-        && full != position
-    {
-        let sizes = runs[full].faults.iter().filter(|fault| matches!(fault, Fault::Shrunk(..)));
-        faults.extend(sizes.map(|fault| (full, fault.clone())));
+    if let Ok(full) = start_of_chain(runs, position) {
+        let mut link = position;
+        while let (true, Base::At(base)) = (link != full, &runs[link].base) {
+            link = *base;
+            let is_inherited = |fault: &&Fault| match fault {
+                Fault::Shrunk(..) => link == full,
+                Fault::Found(..) => true,
+                Fault::Lost(_) | Fault::Torn(_) => false,
+            };
+            faults.extend(runs[link].faults.iter().filter(is_inherited).map(|fault| (link, fault.clone())));
+        }
     }
     faults.extend(runs[position].faults.iter().map(|fault| (position, fault.clone())));
     faults

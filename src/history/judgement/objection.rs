@@ -2,7 +2,7 @@
 
 use jiff::Timestamp;
 use veritar_core::code::{self, Code, Severity};
-use veritar_core::{PrintedCommand, human_duration};
+use veritar_core::{Finding, PrintedCommand, escaped_message, human_duration};
 
 use super::{AgeFault, BrokenChain, Judgement, Run};
 use crate::readiness::Readiness;
@@ -26,6 +26,15 @@ impl Objection {
 
     fn undecided(code: Option<&'static Code>, message: String) -> Self {
         Self { readiness: Readiness::Undecided, message, code }
+    }
+
+    /// Says that a check which the user has asked for did not run. Retention does not wait for it.
+    pub fn of_unfinished_check(finding: &Finding) -> Self {
+        let (summary, id) = (escaped_message(&finding.summary()), finding.code.id);
+        Self::undecided(
+            Some(finding.code),
+            format!("{summary}; to do without the check, add `--severity {id}=warning`"),
+        )
     }
 
     /// Whether the user has made it less than an error. `severity_of` returns the user's setting for a code.

@@ -33,7 +33,7 @@ pub fn runs_of_receipts(receipts: &[(&Receipt, ArchiveState)], choices: &ItemCho
             Fault::Shrunk(_, drop) => {
                 hidden_base.is_none() && drop.since.is_none_or(|since| !accepted_drops.contains(&since))
             }
-            Fault::Lost(_) | Fault::Torn(_) => true,
+            Fault::Lost(_) | Fault::Torn(_) | Fault::Found(..) => true,
         });
         runs.push(Run {
             name: escaped_short(receipt.archive.as_bytes()),
@@ -92,5 +92,10 @@ fn faults_of(receipt: &Receipt, baseline: Option<&Baseline>, choices: &ItemChoic
 
     let torn = receipt.run_findings.iter().filter(|finding| finding.is_unaccepted_tear(choices));
     faults.extend(torn.map(|finding| Fault::Torn(escaped_message(finding.subject()))));
+
+    let findings = receipt.archive_report().into_iter().flat_map(|report| &report.findings);
+    for finding in findings.filter(|finding| finding.is_nonblocking_fault()) {
+        faults.push(Fault::Found(finding.known_code(), escaped_message(&finding.summary())));
+    }
     faults
 }

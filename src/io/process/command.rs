@@ -189,7 +189,12 @@ impl Command {
             EnvValue::Secret(secret) => Some(secret),
             EnvValue::Plain(_) => None,
         });
-        Redactor::new(variables.chain(&self.stdin).chain(&passwords))
+        let mut redactor = Redactor::new(variables.chain(&self.stdin).chain(&passwords));
+        for (name, value) in std::env::vars_os() {
+            let value = Secret::new(value.into_encoded_bytes());
+            redactor.add_guessed(&super::passwords::in_variable(name.as_bytes(), value.reveal()));
+        }
+        redactor
     }
 }
 

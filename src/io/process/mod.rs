@@ -38,7 +38,7 @@ pub use command::{Command, REDACTED};
 pub use error::{CommandError, CommandFailure, ExitStatus};
 pub use executables::find_executables;
 pub use logged::{SpawnLogged, program_name};
-pub use passwords::MaskedCommand;
+pub use passwords::{MaskedCommand, mask_output};
 pub use path_state::PathState;
 pub use progress::{CommandProgress, ProgressHandler};
 pub use redact::Redactor;

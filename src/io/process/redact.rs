@@ -14,6 +14,13 @@ use super::command::REDACTED;
 /// Lines of a multi-line secret that are shorter than this, such as a single brace, are not redacted.
 const MIN_LINE_BYTES: usize = 4;
 
+/// A value that only looks like a password is searched for if it has this length. Shorter ones, such as `true`, occur
+/// in any message by chance.
+const MIN_GUESSED_BYTES: usize = 5;
+
+/// No further values are searched for once there are this many patterns, so that the time for a line stays bounded.
+const MAX_PATTERNS: usize = 512;
+
 /// Replaces secrets by [`REDACTED`].
 #[derive(Default)]
 pub struct Redactor {
@@ -48,6 +55,17 @@ impl Redactor {
         patterns.sort_unstable_by(|a, b| a.as_slice().cmp(b.as_slice()));
         patterns.dedup_by(|a, b| a.as_slice() == b.as_slice());
         Self { patterns }
+    }
+
+    /// Also searches for the `values` that only a name or an option marks as passwords. A path is none, even in `PWD`.
+    pub(super) fn add_guessed(&mut self, values: &[Secret]) {
+        let is_searched =
+            |value: &&Secret| value.reveal().len() >= MIN_GUESSED_BYTES && !value.reveal().starts_with(b"/");
+        for pattern in Self::new(values.iter().filter(is_searched)).patterns {
+            if self.patterns.len() < MAX_PATTERNS && !self.patterns.contains(&pattern) {
+                self.patterns.push(pattern);
+            }
+        }
     }
 
     /// Returns the length of the longest pattern.

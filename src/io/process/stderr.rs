@@ -18,6 +18,7 @@ use zeroize::Zeroizing;
 
 use super::child::pipe_has_writer;
 use super::discard::discard_rest;
+use super::passwords::mask_output;
 use super::redact::Redactor;
 
 /// The number of bytes from the end of stderr that are kept.
@@ -157,7 +158,12 @@ impl LineSplitter {
             is_quitting |= is_quit_closed;
         }
         self.end_line(b"");
-        self.tail
+
+        // A trace shows the output of `$(…)` before the assignment that reveals it as a password.
+        let lines = Zeroizing::new(Vec::from(self.tail.0));
+        let mut tail = Tail::default();
+        tail.push(&self.redactor.redact(&lines));
+        tail
     }
 
     fn push(&mut self, mut bytes: &[u8]) {
@@ -184,7 +190,11 @@ impl LineSplitter {
 
     /// Redacts the buffered line, sends it as a progress message, and adds it to the tail together with `terminator`.
     fn end_line(&mut self, terminator: &[u8]) {
-        let line = self.redactor.redact(&self.line);
+        // A password that one line reveals as such is also removed from the others.
+        let mut passwords = Vec::new();
+        let masked = Zeroizing::new(mask_output(&Zeroizing::new(self.redactor.redact(&self.line)), &mut passwords));
+        self.redactor.add_guessed(&passwords);
+        let line = if passwords.is_empty() { masked.to_vec() } else { self.redactor.redact(&masked) };
         // `clear` alone would leave the bytes in memory.
         self.line.fill(0);
         self.line.clear();

@@ -37,6 +37,21 @@ impl Word {
         self.expansions.contains(&position)
     }
 
+    /// Splits `text` at white space only, and gives no other byte a meaning.
+    pub(super) fn split_at_spaces(text: &[u8]) -> Vec<Self> {
+        let mut words = Vec::new();
+        let mut start = 0;
+        for bytes in text.split(u8::is_ascii_whitespace) {
+            let mut word = Self { span: start..start, ..Self::default() };
+            for byte in bytes {
+                word.push(*byte, 1);
+            }
+            start += bytes.len() + 1;
+            words.extend((!bytes.is_empty()).then_some(word));
+        }
+        words
+    }
+
     /// Reads the word at `start`. A quote that is not closed extends to the end of the text.
     fn read(text: &[u8], start: usize) -> Self {
         let mut word = Self { span: start..start, ..Self::default() };

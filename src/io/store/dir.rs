@@ -1,17 +1,18 @@
 //! Wraps an open directory. All operations are relative to its file descriptor, so they affect the same directory even
 //! if its path changes.
 //!
-//! These operations never overwrite a file or follow a symbolic link. New files are accessible only to their owner,
-//! unless the directory is shared.
+//! These operations never overwrite a file or follow a symbolic link. Other users can never read a new file.
 
 use std::fs::File;
 use std::io;
+use std::os::unix::fs::{MetadataExt as _, fchown};
 use std::path::{Path, PathBuf};
 
 use rustix::fs::{AtFlags, FileType, Mode, OFlags, RenameFlags, Stat};
 use rustix::io::Errno;
 
 use super::PublishError;
+use super::Readers;
 use super::files::Files as _;
 use super::lock::{self, DirectoryLock};
 
@@ -22,8 +23,8 @@ pub struct Dir {
     pub(super) file: File,
     /// The lock of the directory. It is `None` unless the directory was opened for writing archives.
     pub(super) lock: Option<DirectoryLock>,
-    /// Whether new files are readable by all users.
-    pub(super) is_shared: bool,
+    /// Who may read new files.
+    pub(super) readers: Readers,
     /// Whether changes are synced to the disk.
     pub(super) is_synced: bool,
 }
@@ -34,7 +35,13 @@ impl Dir {
         let flags = OFlags::RDONLY | OFlags::DIRECTORY | OFlags::CLOEXEC;
         let opened = rustix::fs::open(path, flags, Mode::empty());
         let file = opened.map_err(io::Error::from).map_err(PublishError::io("open directory", path.to_owned()))?;
-        Ok(Self { path: path.to_owned(), file: File::from(file), lock: None, is_shared: false, is_synced: true })
+        Ok(Self {
+            path: path.to_owned(),
+            file: File::from(file),
+            lock: None,
+            readers: Readers::Writer,
+            is_synced: true,
+        })
     }
 
     /// Opens the directory for a run that writes archives.
@@ -55,9 +62,24 @@ impl Dir {
     /// Creates a file for reading and writing. Fails if it already exists.
     pub(super) fn create(&self, name: &str) -> io::Result<File> {
         let flags = OFlags::RDWR | OFlags::CREATE | OFlags::EXCL | OFlags::NOFOLLOW | OFlags::CLOEXEC;
-        // The umask can restrict this mode further.
-        let readers = if self.is_shared { Mode::RGRP | Mode::ROTH } else { Mode::empty() };
-        Ok(File::from(rustix::fs::openat(&self.file, name, flags, Mode::RUSR | Mode::WUSR | readers)?))
+        let file = File::from(rustix::fs::openat(&self.file, name, flags, Mode::RUSR | Mode::WUSR)?);
+        if self.readers == Readers::UsersOfDirectory {
+            self.share(&file)?;
+        }
+        Ok(file)
+    }
+
+    /// Gives `file` to the users who can write to this directory, whatever the umask is.
+    fn share(&self, file: &File) -> io::Result<()> {
+        let directory = self.file.metadata()?;
+        // Only root can give a file away, and some file systems have neither owners nor modes.
+        let has_group = fchown(file, Some(directory.uid()), Some(directory.gid()))
+            .or_else(|_| fchown(file, None, Some(directory.gid())))
+            .is_ok();
+        if has_group && Mode::from_raw_mode(directory.mode() as _).contains(Mode::WGRP) {
+            let _ = rustix::fs::fchmod(file, Mode::RUSR | Mode::WUSR | Mode::RGRP);
+        }
+        Ok(())
     }
 
     pub(super) fn open_or_create(&self, name: &str) -> io::Result<File> {

@@ -56,9 +56,7 @@ impl Target {
     /// computed again.
     pub fn result_files(&self, readers: Readers) -> Result<Box<dyn Files>, PublishError> {
         Ok(match self {
-            Self::Directory(path) => {
-                Box::new(Dir { is_shared: readers == Readers::Everyone, is_synced: false, ..Dir::open(path)? })
-            }
+            Self::Directory(path) => Box::new(Dir { readers, is_synced: false, ..Dir::open(path)? }),
             Self::Objects(url) => Box::new(ObjectDirectory::new(url)),
         })
     }
@@ -68,9 +66,9 @@ impl Target {
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Readers {
     /// Only the user who writes them.
-    Owner,
-    /// All users, unless the umask forbids it.
-    Everyone,
+    Writer,
+    /// The owner of the directory, and its group if that can write to it.
+    UsersOfDirectory,
 }
 
 impl From<&Path> for Target {

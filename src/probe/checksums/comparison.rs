@@ -497,6 +497,18 @@ impl Faults {
         self.push(ComparedFault { member, ..ComparedFault::new(code, message) });
     }
 
+    pub(super) fn add_about_member(
+        &mut self,
+        code: &'static Code,
+        severity: Severity,
+        member: (Vec<u8>, Option<u64>),
+        message: String,
+    ) {
+        let mut compared = ComparedFault { member: Some(member), ..ComparedFault::new(code, message) };
+        compared.fault.severity = Some(severity);
+        self.push(compared);
+    }
+
     /// Adds a warning, and the note that users raise to an error if every listed file must be compared.
     pub(super) fn add_skipped(&mut self, list: Option<(Vec<u8>, Option<u64>)>, skipped: &SkippedCheck) {
         let mut note = ComparedFault::new(&code::CHECKSUM_NOT_COMPARED, skipped.message());

@@ -23,12 +23,7 @@ pub(crate) struct ShellCommands {
 
 impl ShellCommands {
     pub(super) fn add_part(&mut self, part: &DumpPart<'_>, offset: Option<u64>) {
-        let syntax = match part {
-            DumpPart::Command(command) => shell_syntax(command),
-            DumpPart::Tokens(tokens, _) if copies_with_program(tokens) => Some("`COPY … PROGRAM`"),
-            _ => None,
-        };
-        if let Some(syntax) = syntax {
+        if let Some(syntax) = syntax_of(part) {
             self.count = self.count.saturating_add(1);
             self.first.get_or_insert((syntax, offset));
         }
@@ -55,6 +50,15 @@ impl ShellCommands {
             let message = format!("SQL dump runs {commands} of the operating system{first} with {syntax}");
             result.add_fault(&code::SQL_RUNS_COMMANDS, offset, message);
         }
+    }
+}
+
+/// If `part` runs a program, returns the syntax with which it does so.
+pub(super) fn syntax_of(part: &DumpPart<'_>) -> Option<&'static str> {
+    match part {
+        DumpPart::Command(command) => shell_syntax(command),
+        DumpPart::Tokens(tokens, _) if copies_with_program(tokens) => Some("`COPY … PROGRAM`"),
+        _ => None,
     }
 }
 

@@ -119,10 +119,10 @@ impl Restorer<'_, '_> {
             Command::Shell(_) | Command::OnlyIf(_) => Err(not_possible("a step has commands for a cluster")),
             Command::EndUnlessPresent(_) => Ok(()),
             Command::CreateDirectory(path) => std::fs::create_dir(work.root.join(path)).map_err(input_output),
-            Command::Extract(Extraction { source: ExtractionSource::Backups(names), target, reading }) => {
+            Command::Extract(Extraction { source: ExtractionSource::Backups(names), target, reading, .. }) => {
                 self.extract_backups(names, target, reading, work)
             }
-            Command::Extract(Extraction { source: ExtractionSource::Extracted(path), target, reading }) => {
+            Command::Extract(Extraction { source: ExtractionSource::Extracted(path), target, reading, .. }) => {
                 work.unpacked.insert(target.clone(), work.member_at(path));
                 self.unpack_member(&work.input(path)?, &work.root.join(target), reading)
             }

@@ -17,8 +17,8 @@ use veritar_core::{code, escaped_short};
 
 use crate::confinement::{Confinement, Input, Lines, Scratch, Watch};
 use crate::counts::{report_differences, report_figures};
-use crate::plan::{MysqlPlan, account_name, filled};
-use crate::script::{DEFAULT_DATABASE, warn_about_skipped_rows};
+use crate::plan::{MysqlPlan, Purpose, account_name, filled};
+use crate::script::{DEFAULT_DATABASE, warn_about_skipped_commands, warn_about_skipped_rows};
 use crate::source::Source;
 use crate::{Failure, Rehearsal, RehearsalContext, listed};
 use header::Header;
@@ -65,7 +65,7 @@ pub(crate) fn rehearse(
     let server =
         rehearsal.step("start the server", || Server::create(&installation, &confinement, &settings, &watch))?;
     outline.tablespaces.iter().try_for_each(|name| server.create_tablespace(name, &watch))?;
-    let script = plan.script();
+    let script = plan.script(Purpose::Rehearsal);
     let (mut output, mut errors) = (Lines::new(ClientOutput::new(&outline)), Lines::<FirstError>::default());
     let feed = |input: Input<'_>| {
         let written = script.write(input, |editor| source.stream_text(context, &watch, editor))?;
@@ -131,11 +131,14 @@ pub(crate) fn write_script(
         ));
     }
     warn_about_skipped_rows(&plan.skipped_tables().map(escaped_short).collect::<Vec<_>>(), warn);
+    let commands =
+        outline.shell_commands.iter().map(|position| format!("`\\!` or `system` at byte {}", position.start));
+    warn_about_skipped_commands(&commands.collect::<Vec<_>>(), warn);
     if !outline.events.is_empty() {
         warn(
             "events are created disabled, because they could delete restored rows; see `SHOW EVENTS`, \
                  and start each with `ALTER EVENT … ENABLE`",
         );
     }
-    plan.script().write(out, |editor| source.stream_text(context, &watch, editor))
+    plan.script(Purpose::Restore).write(out, |editor| source.stream_text(context, &watch, editor))
 }

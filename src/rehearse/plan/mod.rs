@@ -25,8 +25,17 @@ use editor::Edit;
 pub(crate) use editor::Editor;
 pub(crate) use mysql::MysqlPlan;
 pub(crate) use mysql_definers::account_name;
-pub(crate) use postgres::{PostgresPlan, Purpose};
+pub(crate) use postgres::PostgresPlan;
 pub(crate) use sql::{backquoted, filled, quoted_name, quoted_text};
+
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(crate) enum Purpose {
+    Restore,
+    /// The script keeps the shell commands of the dump, because they run in a sandbox. For PostgreSQL, it continues
+    /// after an error of the dump, so that the report of the failure is complete. It also never uses the directories
+    /// of tablespaces, which belong to this machine.
+    Rehearsal,
+}
 
 /// The statements around a dump, and the changes to it.
 #[derive(Default)]

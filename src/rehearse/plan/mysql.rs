@@ -10,7 +10,7 @@ use std::collections::BTreeSet;
 use veritar_core::{escaped_short, hex};
 use veritar_probe::ClientOutline;
 
-use super::{Edit, Script, backquoted, filled};
+use super::{Edit, Purpose, Script, backquoted, filled};
 
 /// Finds a database with any content that fulfils a condition. MariaDB keeps routines and events in `mysql`, so a
 /// restore of the accounts brings back those of databases that do not exist yet.
@@ -197,7 +197,7 @@ impl<'o> MysqlPlan<'o> {
         self.require_view_definers(script);
     }
 
-    pub(crate) fn script(&self) -> Script {
+    pub(crate) fn script(&self, purpose: Purpose) -> Script {
         // An option file can select a database. `information_schema` is read-only.
         let mut script =
             Script { preamble: b"USE information_schema;\nSET NAMES utf8mb4;\n".to_vec(), ..Script::default() };
@@ -220,9 +220,18 @@ impl<'o> MysqlPlan<'o> {
 
         // An event would run at once, and could purge the old rows for which the backup is being restored.
         let events = self.outline.events.iter().map(|position| (position.clone(), Edit::DisableEvent));
-        let omitted = self.outline.replication.iter().chain(&self.outline.external_changes);
+        let shell_commands = if purpose == Purpose::Restore { &self.outline.shell_commands[..] } else { &[] };
+        let omitted = self.outline.replication.iter().chain(&self.outline.external_changes).chain(shell_commands);
         let mut edits: Vec<_> = events.chain(omitted.map(|position| (position.clone(), Edit::OMIT))).collect();
         edits.sort_by_key(|(position, _)| position.start);
+        // `\!` can stand inside a statement that is changed too. That is then left out as a whole.
+        edits.dedup_by(|(inner, _), (outer, edit)| {
+            let is_inside = inner.start < outer.end;
+            if is_inside {
+                (outer.end, *edit) = (outer.end.max(inner.end), Edit::OMIT);
+            }
+            is_inside
+        });
 
         let mut epilogue = b"\n".to_vec();
         if self.databases().contains(&b"mysql"[..]) {

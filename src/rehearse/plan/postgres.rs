@@ -7,7 +7,7 @@ use std::collections::BTreeSet;
 
 use veritar_probe::{Adjustment, CreatedDatabase, DumpOutline, OutlineReader, TableName};
 
-use super::{Edit, Script, filled, quoted_name, quoted_text};
+use super::{Edit, Purpose, Script, filled, quoted_name, quoted_text};
 
 /// A dump can be converted to these encodings, but no database can have them.
 const CLIENT_ENCODINGS: [&str; 7] = ["BIG5", "GB18030", "GBK", "JOHAB", "SHIFT_JIS_2004", "SJIS", "UHC"];
@@ -64,14 +64,6 @@ END $$;
 const CALL_TIMESCALE: &str = " DO $$ BEGIN EXECUTE (SELECT pg_catalog.format('SELECT %s.timescaledb_{}_restore()', \
     extnamespace::pg_catalog.regnamespace) FROM pg_catalog.pg_extension WHERE extname = 'timescaledb'); END $$;";
 
-#[derive(Clone, Copy, PartialEq, Eq)]
-pub(crate) enum Purpose {
-    Restore,
-    /// The script continues after an error of the dump, so that the report of the failure is complete. It also never
-    /// uses the directories of tablespaces, which belong to this machine.
-    Rehearsal,
-}
-
 pub(crate) struct PostgresPlan<'o> {
     pub(crate) outline: &'o DumpOutline,
     /// The new database that receives everything. It is `None` for a dump of several databases.
@@ -116,6 +108,14 @@ impl<'o> PostgresPlan<'o> {
         tables.filter(|(_, has_rows)| **has_rows).map(|(name, _)| name)
     }
 
+    /// Describes each command of the operating system that the script leaves out. Its text may have a password.
+    pub(crate) fn skipped_commands(&self) -> impl Iterator<Item = String> {
+        self.outline.adjustments.iter().filter_map(|(position, adjustment)| match adjustment {
+            Adjustment::RunsProgram(syntax) => Some(format!("{syntax} at byte {}", position.start)),
+            _ => None,
+        })
+    }
+
     pub(crate) fn script(&self, purpose: Purpose) -> Script {
         let start = b"\\set ON_ERROR_STOP on\n\\set AUTOCOMMIT on\n\\out /dev/null\n";
         let mut script = Script { preamble: start.to_vec(), ending: OutlineReader::ENDING, ..Script::default() };
@@ -143,6 +143,9 @@ impl<'o> PostgresPlan<'o> {
             epilogue.extend(filled("{}{}\n", &[&connection, &filled(CALL_TIMESCALE, &[b"post"])]));
         }
         let adjustments = self.outline.adjustments.iter();
+        let is_kept =
+            |adjustment: &Adjustment| matches!((adjustment, purpose), (Adjustment::RunsProgram(_), Purpose::Rehearsal));
+        let adjustments = adjustments.filter(|(_, adjustment)| !is_kept(adjustment));
         let edits = adjustments.filter_map(|(position, adjustment)| Some((position.clone(), self.edit(adjustment)?)));
         Script { edits: edits.collect(), epilogue, ..script }
     }
@@ -264,7 +267,7 @@ impl<'o> PostgresPlan<'o> {
             (Adjustment::NamesGrantor, _) => Edit::RetryWithoutGrantor,
             (Adjustment::DefinesRole { name, is_administrator }, _) => self.define_role(name, *is_administrator),
             (Adjustment::CreatesForeignTable(name), _) => Edit::Wrap { before: Vec::new(), after: protection(name) },
-            (Adjustment::Empty | Adjustment::LoadsForeignRows, _) => Edit::OMIT,
+            (Adjustment::Empty | Adjustment::LoadsForeignRows | Adjustment::RunsProgram(_), _) => Edit::OMIT,
             (Adjustment::Connects(name), None) | (Adjustment::Connects(_), Some(name)) => Edit::Replace(connect(name)),
             (Adjustment::ChangesDatabase, name) => Edit::RenameDatabase(quoted_name(name.as_ref()?)),
             // `pg_dumpall --clean` replaces the initial databases, in order to restore their encodings.

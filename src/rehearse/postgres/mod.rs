@@ -29,7 +29,7 @@ use veritar_core::code;
 
 use super::confinement::{Confinement, Input, Scratch, Watch};
 use super::plan::{PostgresPlan, Purpose};
-use super::script::{DEFAULT_DATABASE, warn_about_skipped_rows};
+use super::script::{DEFAULT_DATABASE, warn_about_skipped_commands, warn_about_skipped_rows};
 use super::{Failure, Rehearsal, RehearsalContext};
 use classify::Classifier;
 use conclusion::Evidence;
@@ -95,6 +95,7 @@ pub(super) fn write_script(
     let shown = |name: &[u8]| prerequisites::shown(name, outline.encoding.as_deref());
     let skipped = plan.skipped_tables().map(|name| format!("{}.{}", shown(&name.schema), shown(&name.table)));
     warn_about_skipped_rows(&skipped.collect::<Vec<_>>(), warn);
+    warn_about_skipped_commands(&plan.skipped_commands().collect::<Vec<_>>(), warn);
 
     let script = plan.script(Purpose::Restore);
     let watch = Watch::checking(context.options);

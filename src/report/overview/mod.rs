@@ -36,6 +36,9 @@ pub struct ShownArchive {
     incremental: bool,
     products: Vec<Product>,
     made: Option<Made>,
+    /// Whether reading ended early, so that the figures describe only the start of the archive.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    partial: bool,
     files: u64,
     /// The number of encrypted members and inner archives that could not be opened, if there are any.
     #[serde(default, skip_serializing_if = "Option::is_none")]
@@ -135,6 +138,7 @@ impl ShownArchive {
                 only_day: false,
                 according_to: Cow::Borrowed(if verified.made().is_some() { "its content" } else { "its receipt" }),
             }),
+            partial: verified.inventory.entries > 0 && verified.facts.volatile_bytes.is_none(),
             files: verified.inventory.files,
             unopened: verified.contents.counts.map(|counts| counts.not_checked).filter(|count| *count > 0),
             content_bytes: if overview.bytes > 0 { overview.bytes } else { verified.inventory.content_bytes },

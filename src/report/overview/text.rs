@@ -38,10 +38,17 @@ pub fn write_overview(out: &mut dyn TextWriter, archive: &ShownArchive) -> io::R
             .iter()
             .enumerate()
             .take_while(|(index, share)| *index < count && (*index == 0 || share.bytes >= archive.content_bytes / 200));
-        lines.extend((!shares.is_empty()).then(|| format!("Largest {heading}:")));
+        lines.extend((!shares.is_empty()).then(|| format!("Largest {heading}{}:", archive.extent())));
         lines.extend(notable.map(|(_, share)| bar(share, archive.content_bytes, width)));
     }
     writeln!(out, "{}", lines.join("\n"))
+}
+
+impl ShownArchive {
+    /// Returns the words that follow each figure if the archive could not be read to its end.
+    fn extent(&self) -> &'static str {
+        if self.partial { " in the readable part" } else { "" }
+    }
 }
 
 fn rows(archive: &ShownArchive, room: usize) -> Vec<(&str, String)> {
@@ -64,6 +71,7 @@ fn rows(archive: &ShownArchive, room: usize) -> Vec<(&str, String)> {
     rows.extend(
         archive.made.iter().map(|made| ("made", format!("{}, according to {}", time_of(made), made.according_to))),
     );
+    let extent = archive.extent();
     if let Some(keys) = &archive.private_keys {
         let dates = archive.oldest_file.zip(archive.newest_file).map(|(oldest, newest)| {
             let [first, last] = [oldest, newest].map(|time| time.strftime("%F").to_string());
@@ -72,26 +80,34 @@ fn rows(archive: &ShownArchive, room: usize) -> Vec<(&str, String)> {
         rows.push((
             "content",
             format!(
-                "{}, {}{}",
+                "{}, {}{extent}{}",
                 counted(archive.files, "file"),
                 human_bytes(archive.content_bytes),
                 dates.unwrap_or_default()
             ),
         ));
-        let start =
-            format!("in {}{}: ", counted(keys.members, "file"), if keys.encrypted { "" } else { ", not encrypted" });
+        let start = format!(
+            "in {}{extent}{}: ",
+            counted(keys.members, "file"),
+            if keys.encrypted { "" } else { ", not encrypted" }
+        );
         let found = format!("{start}{}", as_many_as_fit(keys.paths.clone(), room.saturating_sub(start.len())));
-        rows.push(("private keys", if keys.members == 0 { "none found".to_owned() } else { found }));
+        rows.push(("private keys", if keys.members == 0 { format!("none found{extent}") } else { found }));
     }
     let unopened = archive.unopened.map(|count| counted(count, "member"));
     rows.extend(
         unopened.map(|members| ("not checked", format!("the inside of {members}; `veritar verify` says why with -v"))),
     );
     for (kind, names) in &archive.cluster {
-        rows.push((kind, format!("{}: {}", names.len(), as_many_as_fit(names.clone(), room - 7))));
+        rows.push((
+            kind,
+            format!("{}{extent}: {}", names.len(), as_many_as_fit(names.clone(), room - 7 - extent.len())),
+        ));
     }
     rows.extend(archive.cluster_not_read.as_ref().map(|reason| ("services", format!("not shown, because {reason}"))));
-    rows.extend(archive.databases.iter().take(MAX_DATABASES).flat_map(|database| database_rows(database, room)));
+    rows.extend(
+        archive.databases.iter().take(MAX_DATABASES).flat_map(|database| database_rows(database, extent, room)),
+    );
     if archive.databases.len() > MAX_DATABASES {
         rows.push((
             "",
@@ -102,8 +118,9 @@ fn rows(archive: &ShownArchive, room: usize) -> Vec<(&str, String)> {
     rows
 }
 
-fn database_rows(database: &Database, room: usize) -> [(&'static str, String); 2] {
-    let figures = format!("{}, {} with rows", human_bytes(database.bytes), counted(database.tables_with_rows, "table"));
+fn database_rows(database: &Database, extent: &str, room: usize) -> [(&'static str, String); 2] {
+    let figures =
+        format!("{}, {} with rows{extent}", human_bytes(database.bytes), counted(database.tables_with_rows, "table"));
     let tables = database.tables.iter().map(|table| {
         let size = table.rows.map_or_else(|| human_bytes(table.bytes).to_string(), |rows| counted(rows, "row"));
         format!("{} ({size})", table.name)
@@ -182,7 +199,9 @@ pub fn write_shelf(out: &mut dyn TextWriter, archives: &[ShownArchive]) -> io::R
         )?;
         for archive in series {
             let day = archive.made.as_ref().map(|made| made.time.strftime("%F").to_string()).unwrap_or_default();
-            let files = if archive.files == 0 { String::new() } else { counted(archive.files, "file") };
+            let more = if archive.partial { ">" } else { "" };
+            let files =
+                if archive.files == 0 { String::new() } else { format!("{more}{}", counted(archive.files, "file")) };
             let name = if is_shared { veritar_core::base_name_str(&archive.source) } else { &archive.source };
             writeln!(
                 out,

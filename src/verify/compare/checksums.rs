@@ -159,7 +159,7 @@ impl ChecksumList {
             return RecordContent::OtherChecksums(checksums);
         }
         if !lines.is_empty() {
-            return RecordContent::Unreadable("it lists the archive without a checksum".to_owned());
+            return RecordContent::UnknownAlgorithm;
         }
         match self.reason_for_doubt(&paths) {
             Some(reason) => RecordContent::Unreadable(reason),

@@ -39,8 +39,50 @@ pub enum ListingError {
 pub struct ListedOrigin<'a> {
     /// The name of the archive, if the listing covers several.
     pub source: Option<&'a str>,
-    /// The condition of the archive, as far as this line shows it. The last line of an archive has the final word.
+    /// What this line says about its archive.
+    pub archive: ListedArchive,
+    /// Whether this is the last member of the whole listing, or a member of a listing that does not mark its end.
+    pub may_end_listing: bool,
+}
+
+/// What the lines of a listing say about one archive, and about themselves.
+#[derive(Debug, Clone, Copy, Default)]
+pub struct ListedArchive {
+    /// The condition that the archive had when it was listed.
     pub condition: ArchiveCondition,
+    /// Whether the members of inner archives are listed too.
+    pub is_nested: bool,
+    is_filtered: bool,
+    /// The number of lines that have marks, and the number that the last of them states.
+    marked_lines: u64,
+    stated_lines: u64,
+}
+
+impl ListedArchive {
+    /// Adds what a further line says.
+    pub fn add(&mut self, line: Self) {
+        self.condition = self.condition.max(line.condition);
+        self.is_nested |= line.is_nested;
+        self.is_filtered |= line.is_filtered;
+        self.marked_lines += line.marked_lines;
+        self.stated_lines = self.stated_lines.saturating_add(line.stated_lines);
+    }
+
+    /// If the listing has only some of the members that were read, says why, as the end of a sentence about it.
+    pub fn gap(&self) -> Option<&'static str> {
+        if self.is_filtered {
+            Some("was written with --only")
+        } else if self.marked_lines != self.stated_lines {
+            Some("is truncated, or lines were removed from it")
+        } else {
+            None
+        }
+    }
+
+    /// Returns the condition that decides whether a path that is not listed is absent.
+    pub fn condition_of_listing(&self) -> ArchiveCondition {
+        if self.gap().is_some() { self.condition.max(ArchiveCondition::Unchecked) } else { self.condition }
+    }
 }
 
 /// Whether a file that begins with `start` is a listing in the format `jsonl`. Its keys may have any order and spacing.
@@ -79,24 +121,24 @@ pub fn is_other_listing(start: &[u8]) -> bool {
 }
 
 /// Reads the listing of one archive, and passes each member with its digests to `receive`, until that returns `Break`.
-/// Returns the condition that the archive had.
+/// Returns what the listing says about the archive.
 ///
 /// # Errors
 /// Fails if `input` cannot be read, or if a line does not describe a member.
 pub fn read_jsonl(
     input: impl BufRead,
     mut receive: impl FnMut(&Entry<'_>, Digests) -> ControlFlow<()>,
-) -> Result<ArchiveCondition, ListingError> {
+) -> Result<ListedArchive, ListingError> {
     let mut first_source = None;
-    let mut condition = ArchiveCondition::Intact;
+    let mut archive = ListedArchive::default();
     read_lines(input, |origin, entry, digests| {
         if first_source.get_or_insert_with(|| origin.source.map(str::to_owned)).as_deref() != origin.source {
             return Err("it is from a listing of several archives; write one listing for each archive".to_owned());
         }
-        condition = condition.max(origin.condition);
+        archive.add(origin.archive);
         Ok(receive(entry, digests))
     })?;
-    Ok(condition)
+    Ok(archive)
 }
 
 /// Like [`read_jsonl`], but also accepts the listing of several archives.
@@ -205,7 +247,15 @@ fn read_member(
         None if member.salvage.is_some() => ArchiveCondition::PossiblyDamaged,
         None => ArchiveCondition::Intact,
     };
-    receive(ListedOrigin { source: member.source.as_deref(), condition }, &entry, digests)
+    let archive = ListedArchive {
+        condition,
+        is_nested: member.nested,
+        is_filtered: member.filtered == Some(true),
+        marked_lines: member.filtered.is_some().into(),
+        stated_lines: member.archive_members.unwrap_or_default(),
+    };
+    let may_end_listing = member.ends_listing || member.filtered.is_none();
+    receive(ListedOrigin { source: member.source.as_deref(), archive, may_end_listing }, &entry, digests)
 }
 
 /// Parses a time from a listing. It is either in RFC 3339, or `@` followed by seconds since 1970.

@@ -21,13 +21,15 @@ use veritar_envelope::{DetachedSignatures, SignatureResult};
 use veritar_io::ChecksumAlgorithms;
 
 use crate::digest::{Digests, HashAlgorithms};
-use other_checksum::{Checksum, OtherChecksums};
+use other_checksum::OtherChecksums;
 
 pub use checksums::{ChecksumList, ChecksumScope};
 pub use content::ContentSummary;
 pub use listing::{
-    ListedOrigin, ListingError, is_jsonl, is_other_listing, is_reformatted_listing, read_jsonl, read_jsonl_of_several,
+    ListedArchive, ListedOrigin, ListingError, is_jsonl, is_other_listing, is_reformatted_listing, read_jsonl,
+    read_jsonl_of_several,
 };
+pub(crate) use other_checksum::Checksum;
 
 /// These are the values of [`Comparison::meaning`] for a digest that matches, that differs, and that differs but may
 /// not be one of this archive.
@@ -101,7 +103,12 @@ enum RecordContent {
     None(&'static str),
     /// The record cannot be read, for this reason.
     Unreadable(String),
+    /// The record lists the archive, but with an algorithm that veritar lacks, or with no checksum.
+    UnknownAlgorithm,
 }
+
+/// The reason for [`RecordContent::UnknownAlgorithm`].
+const UNKNOWN_ALGORITHM: &str = "it lists the archive without a checksum";
 
 /// The recorded size and digests of an archive file. At least one of them is set.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
@@ -218,7 +225,16 @@ impl Record {
     /// Returns the reason why the record cannot be read, or `None` if it can be read.
     #[doc(hidden)]
     pub fn unreadable_reason(&self) -> Option<&str> {
-        if let RecordContent::Unreadable(reason) = &self.content { Some(reason) } else { None }
+        match &self.content {
+            RecordContent::Unreadable(reason) => Some(reason),
+            RecordContent::UnknownAlgorithm => Some(UNKNOWN_ALGORITHM),
+            _ => None,
+        }
+    }
+
+    /// Whether the record is intact, but has no checksum that veritar can compute.
+    pub(crate) fn has_unsupported_algorithm(&self) -> bool {
+        matches!(self.content, RecordContent::UnknownAlgorithm)
     }
 
     /// Whether the checksum file has a checksum of the archive, but not its SHA-256.
@@ -279,7 +295,7 @@ impl Record {
     pub(crate) fn disagreement_with(&self, other: &Self) -> Option<Finding> {
         let message =
             format!("the file matches {}, but not {}; find out which list is right", other.origin, self.origin);
-        (!self.is_older).then(|| file_finding(&code::SOURCE_DIFFERS, message))
+        (!self.is_older).then(|| file_finding(&code::SOURCE_DIFFERS, message).with_severity(Severity::Warning))
     }
 
     /// Compares the record with the archive file. `signatures` are the results for [`Self::signatures`].
@@ -310,6 +326,7 @@ impl Record {
                 RecordResult { agrees: None, meaning: reason, findings: vec![finding] }
             }
             RecordContent::Unreadable(reason) => self.unusable(reason),
+            RecordContent::UnknownAlgorithm => self.unusable(UNKNOWN_ALGORITHM),
         };
 
         if let Some(rejection) = self.rejection {

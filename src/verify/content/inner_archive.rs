@@ -339,7 +339,7 @@ impl InnerArchive {
             if finding.code == &code::RULES_NONE {
                 continue;
             }
-            let affects_restore = [&code::SQL_RUNS_COMMANDS, &code::DUMP_GENERATED].contains(&finding.code);
+            let affects_restore = *finding.code == code::SQL_RUNS_COMMANDS || finding.code.is_nonblocking_fault();
             let is_about_content = Area::of(finding.code) == Area::Content || finding.code == &code::LIMIT_SKIPPED;
             if is_about_content || affects_restore || suggests_data_loss(finding.code) {
                 damage.push(to_fault(finding));
@@ -395,7 +395,7 @@ pub(super) fn is_container(kind: ContentKind) -> bool {
 /// not be opened, the result for the content is discarded.
 pub(super) fn with_layers(content: MemberResult, read: ReadOutcome) -> MemberResult {
     let is_encrypted = read.layers.iter().any(|layer| layer.encrypted);
-    let errors = || read.all_findings().filter(|finding| finding.severity == Severity::Error);
+    let errors = || read.all_findings().filter(|finding| finding.is_blocking());
     let damage: Vec<Finding> = errors().filter(|finding| finding.code.on_error == OnError::Fail).cloned().collect();
     let first_error = errors().next();
     let mut result = match first_error {

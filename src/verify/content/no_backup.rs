@@ -29,6 +29,12 @@ pub(super) fn result(kind: ContentKind, name: FileName<'_>, head: &[u8]) -> Memb
         }
         _ => diagnosis().unwrap_or_else(|| "its format is unknown".to_owned()),
     };
+    if kind == ContentKind::Empty && name.is_clearly_dump() {
+        let message = "the member is named like a dump, but it is empty".to_owned();
+        let mut result = MemberResult { counts: ContentCounts::CHECKED, ..MemberResult::default() };
+        result.set_faults([ContentFault { code: &code::CONTENT_EMPTY_DUMP, severity: None, message, offset: None }]);
+        return result;
+    }
     let mut result = by_treatment(treatment(kind, name.promise(), ContentOrigin::Member), description);
     result.has_data &= kind != ContentKind::Empty;
     result.is_pointer = head.starts_with(b"version https://git-lfs.");

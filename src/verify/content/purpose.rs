@@ -138,7 +138,7 @@ impl MemberPurposes {
             return;
         }
         let is_old = newest.is_some_and(|newest| newest.saturating_sub(suspect.modified) > OLD_SECONDS);
-        let is_only_guess = finding.code == &code::EXPORT_TRUNCATED
+        let is_only_guess = [&code::EXPORT_TRUNCATED, &code::CONTENT_EMPTY_DUMP].contains(&finding.code)
             || (finding.code == &code::CONTENT_NO_BACKUP && finding.severity == Severity::Warning);
         let is_of_application = match suspect.sql {
             Some(sql) => Area::of(finding.code) == Area::Sql && self.is_application_sql(&suspect.path, sql, is_old),

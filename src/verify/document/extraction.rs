@@ -41,7 +41,7 @@ pub struct ExtractionReport {
 pub enum ExtractionStatus {
     /// Everything that was selected has been extracted.
     Extracted,
-    /// The target exists, but members are missing, damaged or unproved. This needs `--salvage`.
+    /// The target exists, but members are missing, damaged or unproved.
     Salvaged,
     /// Nothing was extracted.
     NotExtracted,

@@ -45,6 +45,18 @@ pub struct MemberLine<'a> {
     /// Only the last member of an archive that is not intact has this field.
     #[serde(default, skip_serializing)]
     pub(crate) archive_condition: Option<String>,
+    /// Whether `--only` has selected the members. Listings from before version 0.2.0 have none of the marks.
+    #[serde(default, skip_serializing)]
+    pub(crate) filtered: Option<bool>,
+    /// The last member of an archive has the number of its listed members.
+    #[serde(default, skip_serializing)]
+    pub(crate) archive_members: Option<u64>,
+    /// The last member of an archive says whether the members of inner archives are listed too.
+    #[serde(default, skip_serializing)]
+    pub(crate) nested: bool,
+    /// Whether this is the last member of the whole listing.
+    #[serde(default, skip_serializing)]
+    pub(crate) ends_listing: bool,
 }
 
 impl<'a> MemberLine<'a> {
@@ -74,6 +86,10 @@ impl<'a> MemberLine<'a> {
             source: None,
             salvage: None,
             archive_condition: None,
+            filtered: None,
+            archive_members: None,
+            nested: false,
+            ends_listing: false,
         }
     }
 }

@@ -337,9 +337,13 @@ impl<'a> ExtractionJob<'a> {
 
         let mut pass = self.read(archive, again, destination, secrets)?;
         if !increments.is_empty() {
-            let findings = &mut pass.extraction.outcome.findings;
-            findings.extend(increments.iter().flat_map(|increment| increment.findings.clone()));
-            findings.retain(|finding| finding.code != &code::TAR_INCREMENTAL);
+            let outcome = &mut pass.extraction.outcome;
+            outcome.findings.retain(|finding| finding.code != &code::TAR_INCREMENTAL);
+            let of_increments = increments.iter().flat_map(|increment| increment.findings.clone());
+            outcome.findings.extend(of_increments.filter(|finding| finding.code != &code::TAR_INCREMENTAL));
+            if outcome.verdict == Verdict::Pass {
+                outcome.verdict = Verdict::of(&outcome.findings, false);
+            }
             pass.extraction.outer = increments;
         }
         Ok(pass)
@@ -371,6 +375,9 @@ impl<'a> ExtractionJob<'a> {
         })?;
         let mut tree = written?;
 
+        if outer.iter().any(|archive| archive.packaging().is_encrypted()) {
+            self.staging.keep_private();
+        }
         let is_innermost_trusted = outer.len() > inside.len();
         if let Some(outermost) = outer.first_mut() {
             outermost.compared.extend(volumes.comparisons);
@@ -404,7 +411,7 @@ impl<'a> ExtractionJob<'a> {
         outcome.findings.splice(..0, outer.iter().flat_map(|outer| errors(outer)).cloned());
         outcome.judge(&options);
 
-        let is_acceptable = outcome.verdict == Verdict::Pass || self.policy == Policy::Salvage;
+        let is_acceptable = !outcome.findings.iter().any(Finding::is_blocking) || self.policy == Policy::Salvage;
         if !is_innermost_trusted || !is_acceptable {
             tree = None;
         }
@@ -440,7 +447,8 @@ impl<'a> ExtractionJob<'a> {
         secrets: &mut dyn SecretProvider,
     ) -> Result<(), Error> {
         let is_padding = |finding: &Finding| finding.code == &code::TAR_ZEROS_AT_END;
-        if outcome.verdict == Verdict::Pass || !errors(outcome).all(is_padding) {
+        let mut blocking = outcome.findings.iter().filter(|finding| finding.is_blocking()).peekable();
+        if blocking.peek().is_none() || !blocking.all(is_padding) {
             return Ok(());
         }
         let options = VerifyOptions { read: self.verify_options().read, ..VerifyOptions::default() };
@@ -466,6 +474,10 @@ impl<'a> ExtractionJob<'a> {
         let outcome = &mut extraction.outcome;
         let mut errors = findings::refusals(&unpacked, self.policy);
         errors.extend(placement.errors());
+        let (collisions, accepted): (Vec<_>, _) =
+            placement.collision().into_iter().partition(|finding| finding.severity == Severity::Error);
+        errors.extend(collisions);
+        findings::add_all(outcome, accepted);
         if counts.entries == 0 && errors.is_empty() {
             errors.push(findings::nothing_selected(self.options));
         }

@@ -2,8 +2,10 @@
 
 use std::borrow::Cow;
 use std::collections::{HashMap, HashSet};
+use std::hash::{BuildHasher as _, RandomState};
 
 use veritar_archive::Staging;
+use veritar_core::code::Severity;
 use veritar_core::{Entry, EntryKind, Finding, Location, clipped_path, code, counted, escaped_short, normalized};
 
 use super::ExtractOptions;
@@ -12,6 +14,9 @@ use super::selection::Selection;
 
 /// The memory that is charged for a remembered path, in addition to its length.
 const PATH_BYTES: usize = 96;
+
+/// The memory that is charged for remembering which member has a place.
+const OCCUPANT_BYTES: usize = 48;
 
 /// The members that are not selected, but whose content a selected hard link needs. Each has a number.
 #[derive(Default)]
@@ -51,6 +56,12 @@ pub(super) struct Placement<'a> {
     damaged_links: HashSet<Vec<u8>>,
     /// The number of selected members, other than directories, whose entire path was stripped.
     stripped_members: u64,
+    /// The digest of the stored path that has taken each place, by the digest of that place, and whether it is a
+    /// directory. It is only filled if components are stripped.
+    occupants: HashMap<u64, (u64, bool)>,
+    path_hasher: RandomState,
+    /// The first member that has replaced one with another stored path.
+    first_collision: Option<Vec<u8>>,
     /// The memory that has been used since the last call of [`Self::take_new_bytes`].
     new_bytes: usize,
 }
@@ -73,6 +84,9 @@ impl<'a> Placement<'a> {
             damaged,
             damaged_links: HashSet::new(),
             stripped_members: 0,
+            occupants: HashMap::new(),
+            path_hasher: RandomState::new(),
+            first_collision: None,
             new_bytes: 0,
         }
     }
@@ -91,6 +105,9 @@ impl<'a> Placement<'a> {
         if requested.is_some() && in_tree.is_none() && entry.kind != EntryKind::Directory {
             self.stripped_members += 1;
         }
+        if let (Some(stored), Some(place), 1..) = (&requested, &in_tree, self.options.strip_components) {
+            self.occupy(place, stored, entry.kind == EntryKind::Directory);
+        }
         let is_in_tree = in_tree.is_some();
         let path = in_tree.or_else(|| self.place_of_original(entry.path))?;
         let link = match entry.kind {
@@ -98,6 +115,29 @@ impl<'a> Placement<'a> {
             _ => self.decoded(entry.link).into_owned(),
         };
         Some(Destination { path, link, is_in_tree })
+    }
+
+    /// Notices if stripping gives two paths the same place. Directories are merged, which loses nothing.
+    fn occupy(&mut self, place: &[u8], stored: &[u8], is_directory: bool) {
+        let occupant = (self.path_hasher.hash_one(normalized(stored)), is_directory);
+        match self.occupants.insert(self.path_hasher.hash_one(place), occupant) {
+            None => self.new_bytes += OCCUPANT_BYTES,
+            Some((path, was_directory)) if path != occupant.0 && !(was_directory && is_directory) => {
+                self.first_collision.get_or_insert_with(|| clipped_path(stored).to_vec());
+            }
+            Some(_) => {}
+        }
+    }
+
+    /// Reports that a file is lost, because stripping has given another one its place.
+    pub(super) fn collision(&self) -> Option<Finding> {
+        let (path, count) = (self.first_collision.as_ref()?, self.options.strip_components);
+        let message = format!("--strip-components {count} gives {} the path of another member", escaped_short(path));
+        let fix = "Strip fewer components, or select one of the directories. To keep only the last of such members, \
+            add `--severity extract/left-out=warning`.";
+        let severity = self.options.severities.get(&code::EXTRACT_LEFT_OUT).unwrap_or(Severity::Error);
+        let finding = Finding::new(&code::EXTRACT_LEFT_OUT, Location::whole(), message).with_severity(severity);
+        Some(Finding { fix: Some(fix.to_owned()), ..finding })
     }
 
     /// Returns the place that an unselected directory has if selected members lie below it.

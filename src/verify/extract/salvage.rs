@@ -113,6 +113,10 @@ pub fn extract_salvaged(
         RepairError::Write(error) => write_error(error),
     })?;
 
+    if repair.is_encrypted {
+        staging.keep_private();
+    }
+
     let job = ExtractionJob { staging, options, policy: Policy::Salvage, damaged: None };
     let split = if volumes.is_empty() { SplitArchive::find(archive) } else { None };
     let file_name = split.as_ref().map(SplitArchive::joined_name).or(archive.file_name());

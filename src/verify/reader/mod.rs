@@ -7,6 +7,7 @@ mod collector;
 mod non_archive;
 mod recording;
 mod secrets;
+mod walk;
 mod zip;
 
 use std::io;
@@ -29,6 +30,7 @@ use veritar_envelope::{
 };
 use veritar_io::{Chunk, MemorySource, Scratch};
 
+use crate::ambiguous_checksums::ChecksumPass;
 use crate::archive::Archive;
 use crate::compare::{Record, other_algorithms};
 use crate::digest::{ArchiveDigests, ArchiveHasher, HashAlgorithms, hash_source};
@@ -42,46 +44,7 @@ use collector::FindingCollector;
 use non_archive::{about_decrypted, code_for_non_archive, is_backup_of_key, other_content};
 use secrets::CheckedSecrets;
 
-/// Reads `archive` and passes its members to `sink`.
-///
-/// The sink receives members before the archive is fully authenticated. Call [`Unsettled::settle`] on the result: it
-/// discards everything that turned out to be untrustworthy, and returns the sink if its content can be trusted.
-///
-/// ```
-/// use std::collections::BTreeMap;
-/// use veritar::{Entry, KnownSecrets, MemberAction, ReadOptions, Sink};
-/// # std::env::set_current_dir("../..")?;
-///
-/// /// Counts members by the ending of their name.
-/// #[derive(Default)]
-/// struct Endings(BTreeMap<String, u64>);
-///
-/// impl Sink for Endings {
-///     fn entry(&mut self, entry: &Entry<'_>) -> MemberAction {
-///         let path = String::from_utf8_lossy(entry.path);
-///         *self.0.entry(path.rsplit('.').next().unwrap_or_default().to_owned()).or_default() += 1;
-///         MemberAction::Skip
-///     }
-/// }
-///
-/// let archive = "corpus/good/ucp-mke-3.4.5.tar";
-/// let result = veritar::walk(archive, Endings::default(), &ReadOptions::default(), &mut KnownSecrets::default())?;
-/// // An error if the archive is damaged or incomplete.
-/// let endings = result.settle().intact()?;
-/// assert!(endings.0["pem"] > 0);
-/// # Ok::<(), Box<dyn std::error::Error>>(())
-/// ```
-///
-/// # Errors
-/// Fails if the archive cannot be read, or if a secret cannot be fetched. Damage is reported in the result instead.
-pub fn walk<S: Sink>(
-    archive: impl Into<Archive>,
-    sink: S,
-    options: &ReadOptions,
-    secrets: &mut dyn SecretProvider,
-) -> Result<Unsettled<S>, Error> {
-    ArchiveReader::open(archive.into(), options, secrets)?.walk(sink)
-}
+pub use walk::walk;
 
 /// Says whether a gzip layer may be decoded on all threads.
 #[derive(Clone, Copy, PartialEq, Eq)]
@@ -103,6 +66,8 @@ pub struct ArchiveReader {
     /// The algorithms of `digests`.
     hashes: HashAlgorithms,
     records: Vec<Record>,
+    /// It is present if a record may need another pass.
+    checksum_pass: Option<Box<ChecksumPass>>,
     limits: Limits,
     salvage: bool,
     threads: usize,
@@ -204,6 +169,8 @@ impl ArchiveReader {
             ..ReadOutcome::default()
         };
         let records = std::mem::take(&mut archive.records);
+        let is_ambiguous = records.iter().any(|record| !record.algorithms_to_try(&[]).is_empty());
+        let archive_again = if is_ambiguous { archive.reopener().map(|reopen| reopen()) } else { None };
         let list_target = archive.list_target.take();
         let volumes = archive.volumes().cloned();
         let data_key = archive.location.as_ref().and_then(data_key_path);
@@ -247,6 +214,10 @@ impl ArchiveReader {
         if let Some(error) = checked_secrets.error {
             return Err(Error::Secret(error));
         }
+        let checksum_pass = archive_again.map(|archive| {
+            let (limits, trust) = (options.limits.clone(), options.trust.clone());
+            Box::new(ChecksumPass { archive, limits, trust, secrets: checked_secrets.given.clone() })
+        });
         let used_secrets = checked_secrets.used;
         let given_secrets = (!checked_secrets.has_read_data_key).then_some(checked_secrets.given);
 
@@ -283,6 +254,7 @@ impl ArchiveReader {
             digests,
             hashes,
             records,
+            checksum_pass,
             limits,
             salvage: options.salvage,
             threads: options.threads,
@@ -585,7 +557,7 @@ impl ArchiveReader {
             self.outcome.findings.splice(..0, volumes.findings(is_damaged));
         }
         ReadOutcome {
-            records: ComparedRecords::new(&self.records, &self.digests),
+            records: ComparedRecords::new(&self.records, &self.digests, self.checksum_pass.map(|pass| *pass)),
             bytes: self.digests.bytes(),
             digests: self.digests.digests().unwrap_or_default(),
             ..self.outcome

@@ -6,6 +6,7 @@
 use std::io::{self, Read as _};
 
 use md5::{Digest as _, Md5};
+use veritar_core::code::Severity;
 use veritar_core::{ArchiveCondition, Finding, Location, code};
 use veritar_io::{ArchivePath, CHUNK_BYTES};
 
@@ -66,6 +67,7 @@ fn compare_with_records(file: &ArchivePath, records: &[Record], options: &ReadOp
         Ok(compared) => {
             found.comparisons.extend(compared.comparisons);
             found.findings.extend(compared.findings);
+            found.unreadable = found.unreadable.take().or(compared.unreadable);
         }
         Err(error) => {
             found.findings.push(Finding::new(&code::SOURCE_NOT_COMPARED, Location::whole(), error.to_string()))
@@ -90,7 +92,9 @@ fn compare(
         Ok(md5) if recorded.digests.contains(&md5) => (Some(true), UNCHANGED, None),
         Ok(_) if may_be_stale(file, directories, options) => {
             let message = format!("{difference}, which may be from an earlier backup");
-            (None, POSSIBLY_CHANGED, finding(&code::SOURCE_DIFFERS, message))
+            // A job that overwrites its archive commonly leaves such files, and bit rot changes no time.
+            let warning = finding(&code::SOURCE_DIFFERS, message).map(|found| found.with_severity(Severity::Warning));
+            (None, POSSIBLY_CHANGED, warning)
         }
         Ok(_) => (Some(false), CHANGED, finding(&code::SOURCE_DIGEST, difference)),
         Err(error) => {

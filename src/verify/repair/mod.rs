@@ -93,6 +93,8 @@ pub struct Repair<F> {
     pub result: Repaired<F>,
     /// The old file. It is empty if the archive has several volumes.
     pub(crate) old_file: Bytes,
+    /// Whether the old file is encrypted, as far as it can be read.
+    pub(crate) is_encrypted: bool,
 }
 
 /// The new file that a repair wrote, or the reason why it wrote none.
@@ -226,9 +228,10 @@ pub fn repair<F: NewFile>(
         notes: Vec::new(),
         has_changed: false,
         is_unchanged: false,
+        is_encrypted: false,
     };
     let result = if job.is_one_file() { job.repair_file()? } else { job.repair_volumes()? };
-    Ok(Repair { damage: job.damage, notes: job.notes, result, old_file: job.file })
+    Ok(Repair { damage: job.damage, notes: job.notes, result, old_file: job.file, is_encrypted: job.is_encrypted })
 }
 
 /// Copies a file from a failing disk, with zeros for the sectors that cannot be read.
@@ -259,6 +262,7 @@ struct RepairJob<'a, F> {
     has_changed: bool,
     /// Whether PAR2 files or a recorded digest show that it has not.
     is_unchanged: bool,
+    is_encrypted: bool,
 }
 
 /// The result of one method of repair. `None` if the method does not apply.
@@ -276,6 +280,7 @@ impl<F: NewFile> RepairJob<'_, F> {
         check.damage.extend(self.errors_in_parts()?);
         self.damage.clone_from(&check.damage);
         self.has_changed = check.has_other_digest();
+        self.is_encrypted = check.outcome.is_encrypted();
         self.is_unchanged = check.outcome.records.has_matching_digest;
         let doubts = check.outcome.all_findings().filter(|finding| finding.code == &code::SOURCE_DIFFERS);
         self.notes.extend(doubts.map(|finding| finding.message.clone()));
@@ -329,6 +334,7 @@ impl<F: NewFile> RepairJob<'_, F> {
         let check = ArchiveCheck::of(self.archive(self.request.options), self.request.options, self.secrets)?;
         self.damage.clone_from(&check.damage);
         put_missing_parts_first(&mut self.damage);
+        self.is_encrypted = check.outcome.is_encrypted();
         match check.only_limit() {
             Some(limit) => Ok(Repaired::Limited(limit.clone())),
             None => self.salvage(&check),

@@ -123,6 +123,10 @@ pub fn write_salvaged_tar(
 fn single_file(archive: &SalvagedArchive, assessment: &SalvageAssessment) -> Vec<Recovered> {
     let (input, proof) = (&*archive.content.bytes, &archive.content.proof);
     let condition = match assessment.members.first() {
+        // There is no other file that the checksum could be wrong about.
+        first if archive.has_failed_checksum && first.is_none_or(|file| file.condition != Condition::Proved) => {
+            Condition::Damaged
+        }
         Some(file) => file.condition,
         None if proof.has_gap(&(0..u64::MAX)) => Condition::Damaged,
         None => proof.condition(&(0..input.len() as u64)).max(Condition::Unproved),

@@ -6,7 +6,7 @@
 
 use bytes::Bytes;
 use veritar_archive::{SQL_HEAD_BYTES, SingleFile};
-use veritar_core::SecretProvider;
+use veritar_core::{Finding, Location, SecretProvider, code};
 use veritar_io::whole_content;
 
 use super::check::{ArchiveCheck, DigestMatch};
@@ -95,6 +95,10 @@ impl<F: NewFile> RepairJob<'_, F> {
         match self.try_parity(check) {
             Ok(repaired) => Ok(repaired),
             Err(ParityError::Write(error)) => Err(error.into()),
+            // Salvaging would lose members that a higher limit restores.
+            Err(error @ ParityError::TooLarge { .. }) => {
+                Ok(Some(Repaired::Limited(Finding::new(&code::LIMIT_REACHED, Location::whole(), error.to_string()))))
+            }
             Err(error) => {
                 // If at least one block is intact, the PAR2 files belong to this archive, so the damaged blocks prove
                 // that it has changed. If no block is intact, the PAR2 files may belong to another file.

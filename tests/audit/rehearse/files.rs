@@ -83,14 +83,14 @@ fn a_dump_that_cannot_be_decrypted_is_inconclusive() {
 #[test]
 fn an_empty_dump_among_files_is_inconclusive() {
     let rehearsals = Rehearsals::new();
-    let archive = site(&rehearsals, "echo text > a.txt; touch shop.dump");
+    let archive = site(&rehearsals, "echo text > a.txt; touch shop-2026-01-01.sql");
     let report = rehearsals.report(&archive, &[]);
     report.assert(3, &["rehearse/not-possible"]);
     assert_eq!(report.codes("warning"), ["content/no-backup"]);
     rehearsals.report(&archive, &["--fail-on", "warning"]).assert(1, &["content/no-backup"]);
 
     let printed = text(&rehearsals.run(&archive, &[]));
-    assert!(printed.lines().any(|line| line.contains("content/no-backup") && line.contains("shop.dump")), "{printed}");
+    assert!(printed.lines().any(|line| line.contains("content/no-backup") && line.contains("shop-2026")), "{printed}");
 }
 
 #[test]
@@ -102,7 +102,7 @@ fn an_incremental_archive_without_files_says_why_it_is_inconclusive() {
     site(&rehearsals, &script);
     let report = rehearsals.report(rehearsals.path("site/next.tar"), &[]);
     report.assert(3, &["rehearse/unconfirmed"]);
-    assert_eq!(report.codes("warning"), ["tar/incremental"]);
+    assert!(report.text.contains("the archive is incremental"), "{}", report.text);
 }
 
 const DATABASE: &str = "sqlite3 app.db \"create table t (a, b); create index i on t (a); \

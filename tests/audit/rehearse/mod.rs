@@ -211,7 +211,7 @@ fn restored(output: &Output) -> BTreeMap<String, (u64, u64)> {
 fn accept_all(rehearsals: &Rehearsals, product: &str) -> String {
     let rules = rehearsals.path("rules.toml");
     let text = format!(
-        "schema = 1\nid = \"any\"\ntitle = \"anything\"\nproduct = \"{product}\"\n[archive]\n\
+        "schema = 1\nid = \"any\"\ntitle = \"anything\"\nproduct = \"{product}\"\nextends = \"none\"\n[archive]\n\
          entries = {{ min = 1, why = \"it must not be empty\" }}\n"
     );
     std::fs::write(&rules, text).unwrap();

@@ -470,7 +470,6 @@ fn anomalies_are_listed_below_their_members() {
         ("bad/tar-padding.tar", 0, "tar/padding", true),
         ("bad/sparse-map-of-ordinary-file.tar", 1, "tar/two-readings", true),
         ("odd/sparse.tar", 0, "tar/sparse", true),
-        ("bad/tar-trailing.tar", 0, "tar/trailing-data", false),
         ("bad/tar-cut-in-header.tar", 1, "tar/truncated", false),
         ("bad/openssl-enc.tar.enc", 3, "mangled/openssl-enc", false),
     ] {

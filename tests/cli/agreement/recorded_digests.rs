@@ -76,11 +76,11 @@ fn a_truncation_between_members_is_no_removal() {
     shell.ok(r"mkdir b; tar --sort=name -cf b/site-2026-01-01.tar site
           block=$(tar -Rtf b/*.tar | sed -n 's/^block \([0-9]*\): site.file3$/\1/p')
           head -c $((block * 512)) b/site-2026-01-01.tar > b/site-2026-01-02.tar
-          veritar list b --format jsonl > all.jsonl");
+          veritar list b --format jsonl > all.jsonl || test $? = 1");
     let lines = shell.lines("cat all.jsonl");
     assert_eq!(lines.len(), 5 + 3, "each line is a member");
     assert_eq!(lines.iter().position(|line| line["archive_condition"].is_string()), Some(7));
-    assert!(!shell.fails("veritar find file4 b", 0, &["tar/end-marker-missing"]).contains("removed"));
+    assert!(!shell.fails("veritar find file4 b", 1, &["tar/end-marker-missing"]).contains("removed"));
     assert!(!shell.fails("veritar find file4 all.jsonl", 0, &["01-02.tar", "incomplete"]).contains("removed"));
     assert!(shell.ok("tar -cf b/site-2026-01-02.tar site/file1; veritar find file4 b").contains("removed"));
 }

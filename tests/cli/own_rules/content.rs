@@ -21,11 +21,10 @@ fn a_rule_warns_exactly_if_find_sees_no_content_in_either_order_of_members() {
 }
 
 #[test]
-fn an_empty_marker_is_published_and_one_key_ends_the_warning() {
+fn one_key_accepts_an_empty_marker() {
     let shell = with_corpus("mkdir s; seq 99 > s/data; touch s/.done; tar -cf s.tar s");
     shell.write("own.toml", b"[[entry]]\npath = 's/.done'\n");
-    shell.fails("veritar verify -q s.tar --rules own.toml", 0, &["rule/empty"]);
-    shell.ok("veritar backup command --name s --to b --unencrypted --rules own.toml --fail-on warning -- cat s.tar");
+    assert!(shell.fails("veritar verify s.tar --rules own.toml", 1, &[]).contains("with-content = false"));
     for key in ["with-content = false", "kind = 'file'", "size.min = 0"] {
         shell.write("own.toml", format!("[[entry]]\npath = 's/.done'\n{key}").as_bytes());
         assert_result(&shell, "s.tar --rules own.toml", 0, &[]);

@@ -81,7 +81,7 @@ fn retention_keeps_the_last_archive_that_passed_the_full_rules() {
     let checked = back_up("auto");
     assert_eq!(checked.lines().count(), 1, "the full rules replace the vendor's check");
     shell.write("own.toml", b"archive.entries.min = 1");
-    for rules in ["vendor-ucp", "vendor-ucp", "own.toml", "none"] {
+    for rules in ["vendor-ucp", "vendor-ucp", "own.toml --rules none", "none"] {
         let kept = back_up(rules);
         assert!(kept.contains(&checked) && kept.lines().count() == 2, "{kept}");
     }

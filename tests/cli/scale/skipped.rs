@@ -30,7 +30,7 @@ fn a_list_beyond_its_limit() {
 
 #[test]
 fn a_checksum_file_that_cannot_be_used() {
-    let shell = Shell::new("seq 99 > rows; tar -cf a.tar rows; head -c 72 /dev/zero > a.tar.sha256");
+    let shell = Shell::new("seq 99 > rows; tar -czf a.tar rows; head -c 72 /dev/zero > a.tar.sha256");
     assert_is_said(&shell, "", "source/not-compared");
 }
 

@@ -62,7 +62,8 @@ fn zeros_in_place_of_a_part_are_reported_and_padding_is_not() {
         ("dd if=tar.xz bs=1M conv=sync status=none", None),
     ] {
         let (code, out, _) = shell.run(&format!("({script}) > x; veritar verify --allow-unknown --fail-on warning x"));
-        assert_eq!(code, i32::from(warning.is_some()), "{script}: {out}");
-        assert!(warning.is_none_or(|code| out.contains(&format!("warning[{code}]"))), "{script}: {out}");
+        let expected = warning.map_or(0, |code| if code.ends_with("/zeros") { 3 } else { 1 });
+        assert_eq!(code, expected, "{script}: {out}");
+        assert!(warning.is_none_or(|code| out.contains(&format!("[{code}]"))), "{script}: {out}");
     }
 }

@@ -195,10 +195,10 @@ fn the_advice_skips_only_the_damaged_member() {
 }
 
 #[test]
-fn a_member_keeps_its_warning_about_zeros() {
+fn a_member_keeps_its_error_about_zeros() {
     let holed = [&gzip(&b"bread ".repeat(900))[..], &vec![0; 3 << 20]].concat();
     let outcome = verified(&site("orders.csv.gz", &holed), &mut secrets());
-    assert_eq!(problems(&outcome), [("compressed/zeros", Severity::Warning)]);
+    assert_eq!(problems(&outcome), [("compressed/zeros", Severity::Error)]);
 }
 
 #[test]

@@ -122,12 +122,12 @@ fn a_search_finds_published_exports_and_truncated_rows() {
 #[test]
 fn values_of_generated_columns_are_only_a_problem_for_mysql() {
     let shell = Shell::new(SITE);
-    for (server, warns) in [("8.0.36", true), ("11.4.2-MariaDB", false)] {
-        let report = shell.ok(&format!(
+    for (server, fails) in [("8.0.36", true), ("11.4.2-MariaDB", false)] {
+        let (code, report, _) = shell.run(&format!(
             "printf -- '-- MariaDB dump 10.19\\n-- Server version {server}\\nCREATE TABLE `t` (\\n  `x` int GENERATED \
              ALWAYS AS (1) STORED\\n);\\nINSERT INTO `t` VALUES (1);\\n-- Dump completed\\n' | veritar verify -"
         ));
-        assert_eq!(report.contains("dump/generated-values"), warns, "{report}");
+        assert_eq!((code, report.contains("dump/generated-values")), (fails.into(), fails), "{report}");
     }
 }
 

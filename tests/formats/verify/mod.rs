@@ -7,6 +7,7 @@ mod content;
 mod corpus;
 mod data_folders;
 mod evidence;
+mod exit_codes;
 mod extract;
 mod gallery;
 mod rare_faults;

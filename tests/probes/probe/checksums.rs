@@ -158,8 +158,8 @@ fn names_from_elsewhere_are_not_compared() {
     // Twice the same, and twice another.
     assert_eq!(check(&format!("{ABC}  a\n{ABC} *a\n")), [""; 0]);
     assert_eq!(check(&format!("{ABC}  a\n{}  a\n", "0".repeat(64))), ["checksum/mismatch"]);
-    // `BLAKE2b` is not supported.
-    assert_eq!(check(&format!("{ABC}  a\nBLAKE2b (b) = {ABC}\n")), ["checksum/not-compared"]);
+    // `SM3` is not supported.
+    assert_eq!(check(&format!("{ABC}  a\nSM3 (b) = {ABC}\n")), ["checksum/not-compared"]);
 }
 
 #[test]

@@ -50,7 +50,7 @@ fn changed_files_are_those_that_sha256sum_rejects() {
             let size = 100 + random.below(3_000);
             shell.write(path, &[b"text ".to_vec(), random.bytes(size)].concat());
         }
-        shell.ok(write_list);
+        shell.ok(&format!("({write_list}); find data -type f -exec touch -d '1 hour ago' {{}} +"));
 
         // The first file stays intact, because a list with other paths is only used if one of its files matches.
         for path in &paths[1..] {
@@ -82,7 +82,7 @@ fn changed_files_are_those_that_sha256sum_rejects() {
 /// Damages one file inside the archive, as a failing disk does, in backups with different ages and amounts of unlisted
 /// files. `test -ot` says whether the restored file is older than its list.
 #[test]
-fn a_changed_file_fails_if_its_list_is_newer_and_names_most_files() {
+fn a_changed_file_fails_if_its_list_is_not_older_and_names_most_files() {
     let mut verdicts = BTreeSet::new();
     for seed in 0..by_tier(8, 120) {
         let mut random = Random::new(seed);
@@ -108,10 +108,12 @@ fn a_changed_file_fails_if_its_list_is_newer_and_names_most_files() {
         let in_restored = "cd restored/data/listed; list=SHA256SUMS; test -e $list || list=file0.sha256;";
         let (_, checked, _) = shell.run(&format!("{in_restored} sha256sum --check $list"));
         assert!(checked.contains("file0: FAILED"), "seed {seed}: {checked}");
-        let (_, age, _) = shell.run(&format!("{in_restored} test file0 -ot $list && echo older"));
-        let expected = match age.trim() == "older" && listed_count > unlisted_count {
-            true => ("fail", vec![("checksum/mismatch", "error")]),
-            false => ("pass", vec![("checksum/differs", "warning")]),
+        let (_, age, _) =
+            shell.run(&format!("{in_restored} test file0 -ot $list && echo older; test file0 -nt $list && echo newer"));
+        let expected = match (age.trim(), listed_count > unlisted_count) {
+            ("older", true) => ("fail", vec![("checksum/mismatch", "error")]),
+            ("", true) => ("fail", vec![("checksum/differs", "error")]),
+            _ => ("pass", vec![("checksum/differs", "warning")]),
         };
 
         let (verdict, findings) = verify(&shell, "--allow-unknown backup.tar");
@@ -179,7 +181,7 @@ fn an_archive_with_a_differing_file_is_not_called_intact() {
 }
 
 const CHANGED_BACKUP: &str = "mkdir data; cd data; echo bread > a; echo rolls > b; sha256sum a b > SHA256SUMS
-    echo broad > a; tar -cf ../backup.tar a b SHA256SUMS";
+    echo broad > a; touch -d '1 hour ago' SHA256SUMS; tar -cf ../backup.tar a b SHA256SUMS";
 
 #[test]
 fn the_warning_can_be_raised_and_also_comes_from_inner_archives() {
@@ -218,7 +220,9 @@ fn a_list_that_was_not_compared_is_mentioned() {
 #[test]
 fn a_member_that_is_only_named_like_a_list_gets_a_note() {
     for content in ["", "see the web site"] {
-        let shell = Shell::new(&format!("printf '{content}' > SHA256SUMS; echo bread > a; tar -cf backup.tar a *SUMS"));
+        let shell = Shell::new(&format!(
+            "printf '{content}' > SHA256SUMS; echo bread > a; tar --remove-files -cf backup.tar a *SUMS"
+        ));
         let (verdict, findings) = verify(&shell, "--allow-unknown backup.tar");
         assert_eq!((verdict.as_str(), summary(&findings)), ("pass", vec![("checksum/not-compared", "info")]));
     }

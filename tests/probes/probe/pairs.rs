@@ -26,7 +26,7 @@ fn verify_with(rules: &str, archive: Archive) -> Outcome {
 fn verify_on(rules: &str, archive: Archive, day: i64) -> Outcome {
     let mut options = options(2);
     options.read.now = Some(day);
-    options.rules = vec![set(rules)];
+    options.rules = vec![set(rules).among(&[]).into()];
     options.selection = RuleSelection::Named;
     verify(archive, &options, &mut secrets()).unwrap()
 }

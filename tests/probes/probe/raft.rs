@@ -258,7 +258,7 @@ fn end_of_the_log_is_judged_by_how_the_engine_stopped() {
     assert_eq!(check(torn.clone(), None), [("raft/log-damaged", "error")]);
     assert_eq!(check(torn, Some("1.tmp")), []);
     // The file ends with its last record.
-    assert_eq!(check(log.bytes.clone(), None), [("raft/log-short", "warning")]);
+    assert_eq!(check(log.bytes.clone(), None), [("raft/log-short", "error")]);
     let copy = format!("{}.broken", wal(0, 0).rsplit('/').next().unwrap());
     assert_eq!(check(log.bytes.clone(), Some(&copy)), [("raft/log-short", "info")]);
     // The file is full, so the engine started another one.

@@ -31,7 +31,7 @@ const IMAGES: &[&str] = &["team/oci:1", "team/v2s2:1", "team/v2s1:1", "team/many
 fn verify(tar: Vec<u8>) -> Outcome {
     let mut options = options(1);
     options.rules =
-        vec![Arc::new(parse_rules("own.toml", RULES, &Limits::default()).unwrap_or_else(|e| panic!("{e}")))];
+        vec![Arc::new(parse_rules("own.toml", RULES, &Limits::default()).unwrap_or_else(|e| panic!("{e}")).among(&[]))];
     options.selection = RuleSelection::Named;
     let archive = Archive::from_source("storage", Box::new(MemorySource::new(tar)));
     veritar_verify::verify(archive, &options, &mut secrets()).unwrap()

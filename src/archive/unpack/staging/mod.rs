@@ -23,6 +23,7 @@ use std::io::{self, Write as _};
 use std::os::fd::{AsFd as _, OwnedFd};
 use std::os::unix::ffi::OsStrExt as _;
 use std::path::{Path, PathBuf};
+use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Mutex, MutexGuard, PoisonError};
 
 use rustix::fs::{AtFlags, CWD, Mode, OFlags, RenameFlags};
@@ -85,6 +86,7 @@ pub struct Staging {
     prefix: Vec<u8>,
     inner_targets: Vec<(CString, Staging)>,
     state: Mutex<StagingState>,
+    is_private: AtomicBool,
 }
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -136,14 +138,28 @@ impl Staging {
             false => [path_from_outermost, directory.name().to_bytes(), b"/"].concat(),
         };
         let inner_targets = Vec::new();
-        let mut staging =
-            Self { target: target.to_owned(), parent, parent_path, missing, directory, prefix, inner_targets, state };
+        let mut staging = Self {
+            target: target.to_owned(),
+            parent,
+            parent_path,
+            missing,
+            directory,
+            prefix,
+            inner_targets,
+            state,
+            is_private: AtomicBool::new(false),
+        };
         for name in inner_names {
             let path = [path_from_outermost, name.as_bytes(), b"/"].concat();
             let inner = Self::create_below(&target.join(OsStr::from_bytes(name.as_bytes())), &path)?;
             staging.inner_targets.push((name, inner));
         }
         Ok(staging)
+    }
+
+    /// Lets only its owner enter the target, unless that exists already. Call this for files that were encrypted.
+    pub fn keep_private(&self) {
+        self.is_private.store(true, Ordering::Relaxed);
     }
 
     /// Returns the path of the target, as it was given.
@@ -230,6 +246,9 @@ impl Staging {
         remove_tree(staging, LINKED)?;
         if self.missing.is_empty() {
             journal::write(staging, &self.open_tree()?)?;
+        } else if self.is_private.load(Ordering::Relaxed) {
+            // Some file systems have no modes.
+            let _ = rustix::fs::chmodat(staging, self.path_in_tree(b"").as_slice(), Mode::RWXU, AtFlags::empty());
         }
         platform::sync_file_system(staging)?;
 

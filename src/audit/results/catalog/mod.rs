@@ -105,7 +105,7 @@ impl Catalog {
         }
         Ok(Some(Self {
             verdicts: None,
-            storage: results.subdirectory(DIRECTORY, Readers::Owner)?,
+            storage: results.subdirectory(DIRECTORY, Readers::Writer)?,
             keys: Keys::default(),
             checksums,
             list_settings: inputs::list_settings(options),

@@ -133,7 +133,7 @@ pub(super) fn run(args: &AllArgs, config: Option<&Path>) -> Result<Exit, CliErro
 
     notifier.start(&signals);
     let mut results: Vec<BackupResult> = Vec::new();
-    let (mut not_run, mut failures) = (Vec::new(), String::new());
+    let (mut not_run, mut failures, mut public_failures) = (Vec::new(), String::new(), String::new());
     let mut exit = Exit::Pass;
     let titles: Vec<String> = backups.iter().map(|backup| backup.title.clone()).collect();
     let backup_notifiers: Vec<Arc<Notifier>> = backups.iter().map(|backup| Arc::clone(&backup.notifier)).collect();
@@ -155,10 +155,10 @@ pub(super) fn run(args: &AllArgs, config: Option<&Path>) -> Result<Exit, CliErro
                 }
             }
             exit = exit.worse(end.exit);
-            if !result.is_success() {
-                failures += &format!("; {title} failed: {}", escaped_message(&show::reason(&result)));
-            } else if !result.is_flawless() {
-                failures += &format!("; {title}: {}", escaped_message(&show::reason(&result)));
+            if !result.is_flawless() {
+                let subject = if result.is_success() { title } else { format!("{title} failed") };
+                failures += &format!("; {subject}: {}", escaped_message(&show::reason(&result)));
+                public_failures += &format!("; {subject}: {}", show::public_reason(&result));
             }
             results.push(result);
         }
@@ -172,6 +172,7 @@ pub(super) fn run(args: &AllArgs, config: Option<&Path>) -> Result<Exit, CliErro
         exit,
         has_new_warnings,
         text: text(&results, &not_run, &failures, exit, args, None),
+        public_text: Some(verdict_line(&results, &not_run, &public_failures, exit)),
         json: json(&results, &not_run, exit, None),
     };
 
@@ -382,8 +383,6 @@ fn text(
 ) -> Vec<u8> {
     let AllArgs { verbose, quiet, .. } = *args;
     let is_brief = width.is_some() && !verbose;
-    let published = results.iter().filter(|result| result.is_success()).count();
-    let not_run = not_run_phrase(not_run);
     let first_warning = results.iter().flat_map(|result| &result.receipt.new_warnings).next();
     let warning = match first_warning {
         Some(warning) if exit == Exit::Pass && !is_brief => format!("; new warning: {}", escaped_message(warning)),
@@ -391,11 +390,7 @@ fn text(
     };
     // On a terminal, the reasons follow within a few lines.
     let failures = if is_brief { "" } else { failures };
-    let verdict = format!(
-        "{} {published} of {} backups published{not_run}{failures}{warning}\n",
-        styled_verdict(exit.verdict()),
-        results.len()
-    );
+    let verdict = verdict_line(results, not_run, &format!("{failures}{warning}"), exit);
     let mut out = format!("{verdict}\n").into_bytes();
     let is_problem = |result: &BackupResult| !result.is_flawless() || !result.receipt.new_warnings.is_empty();
     for result in results.iter().filter(|result| !quiet || exit == Exit::Pass || is_problem(result)) {
@@ -410,6 +405,13 @@ fn text(
         out.extend_from_slice(verdict.as_bytes());
     }
     out
+}
+
+/// Returns the line that sums up a plan, and ends with `details`.
+fn verdict_line(results: &[BackupResult], not_run: &[String], details: &str, exit: Exit) -> String {
+    let published = results.iter().filter(|result| result.is_success()).count();
+    let (verdict, not_run) = (styled_verdict(exit.verdict()), not_run_phrase(not_run));
+    format!("{verdict} {published} of {} backups published{not_run}{details}\n", results.len())
 }
 
 /// Renders the JSON report on all backups. `error` is the reason why no backup was started.

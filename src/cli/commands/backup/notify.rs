@@ -98,6 +98,8 @@ pub(super) struct RunEnd {
     pub(super) has_new_warnings: bool,
     /// The result as text. The first line is the verdict.
     pub(super) text: Vec<u8>,
+    /// The text for the monitoring service, if that must differ. It leaves the site, and so has no output of programs.
+    pub(super) public_text: Option<String>,
     pub(super) json: Vec<u8>,
 }
 
@@ -112,26 +114,35 @@ impl RunEnd {
         // Writing to memory cannot fail.
         let _ = show::result_text(&mut text, result, false, None);
         let has_new_warnings = !result.receipt.new_warnings.is_empty();
-        Self { exit, has_new_warnings, text, json: result.receipt.to_json() }
+        let public_text = Some(show::public_summary(result));
+        Self { exit, has_new_warnings, text, public_text, json: result.receipt.to_json() }
     }
 
     /// Adds to the first line that these backups of a plan are skipped because of this result.
     pub(super) fn add_skipped(&mut self, titles: &[String]) {
         let line_end = self.text.iter().position(|byte| *byte == b'\n').unwrap_or(self.text.len());
         self.text.splice(line_end..line_end, not_run_phrase(titles).into_bytes());
+        self.public_text =
+            self.public_text.take().map(|text| format!("{}{}\n", text.trim_end(), not_run_phrase(titles)));
     }
 
     /// Describes a run whose options were rejected.
     pub(super) fn not_started(error: &CliError, json: Vec<u8>) -> Self {
         let text = format!("{} no backup: {}\n", styled_verdict(Overall::Error), error.message());
-        Self { exit: error.exit(), has_new_warnings: false, text: text.into_bytes(), json }
+        Self { exit: error.exit(), has_new_warnings: false, text: text.into_bytes(), public_text: None, json }
     }
 
     /// Describes a problem that must be reported before the run ends.
     fn alarm(product: &'static str, message: &str) -> Self {
         let text = format!("{} {}\n", styled_verdict(Overall::Error), escaped_message(message));
         let receipt = receipt_of_refusal(product, &BackupError::Refused(message.to_owned()));
-        Self { exit: Exit::InputOutput, has_new_warnings: false, text: text.into_bytes(), json: receipt.to_json() }
+        Self {
+            exit: Exit::InputOutput,
+            has_new_warnings: false,
+            text: text.into_bytes(),
+            public_text: None,
+            json: receipt.to_json(),
+        }
     }
 }
 
@@ -217,6 +228,7 @@ impl Notifier {
             exit: Exit::InputOutput,
             has_new_warnings: false,
             text: text.into_bytes(),
+            public_text: None,
             json: receipt.to_json(),
         };
         self.send(&end)
@@ -230,15 +242,13 @@ impl Notifier {
     /// Sends the notifications, and returns whether all of them succeeded. A failure is only printed as a warning.
     fn send(&self, end: &RunEnd) -> bool {
         let mut is_sent = true;
-        let mut text = StripStream::new(Vec::new());
-        // Writing to memory cannot fail.
-        let _ = text.write_all(&end.text);
-        let text = String::from_utf8_lossy(&text.into_inner()).into_owned();
+        let text = without_styles(&end.text);
 
         if let Some(url) = &self.ping
             && (end.exit != Exit::Pass || !self.is_monitor_down.load(Ordering::Relaxed))
         {
-            let event = if end.exit == Exit::Pass { PingEvent::Success } else { PingEvent::Failure(&text) };
+            let reason = without_styles(end.public_text.as_ref().map_or(&end.text, |text| text.as_bytes()));
+            let event = if end.exit == Exit::Pass { PingEvent::Success } else { PingEvent::Failure(&reason) };
             // The stop flag of the run is not used here, because a cancelled run must also be reported.
             if let Err(error) = url.send(event, &Arc::default()) {
                 is_sent = false;
@@ -262,6 +272,13 @@ impl Notifier {
         }
         is_sent
     }
+}
+
+fn without_styles(text: &[u8]) -> String {
+    let mut plain = StripStream::new(Vec::new());
+    // Writing to memory cannot fail.
+    let _ = plain.write_all(text);
+    String::from_utf8_lossy(&plain.into_inner()).into_owned()
 }
 
 /// Returns a warning if the program of `--notify` cannot be run.

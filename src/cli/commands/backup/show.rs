@@ -6,8 +6,9 @@ use std::io::Write;
 use std::path::Path;
 
 use veritar_backup::{BackupError, BackupOptions, BackupResult, Expired, PlannedStep, Preview, Target};
-use veritar_core::{escaped_message, escaped_path, human_bytes, human_duration};
-use veritar_history::document::{Overall, VerifiedBytes};
+use veritar_core::{Area, escaped_message, escaped_path, human_bytes, human_duration};
+use veritar_history::Readiness;
+use veritar_history::document::{Overall, Receipt, VerifiedBytes};
 use veritar_report::{
     ArchiveReport, TextOutput, TextWriter, deciding_finding, styled_verdict, write_json_pretty, write_row, write_text,
     write_text_without_verdict,
@@ -19,6 +20,9 @@ use super::brief;
 use crate::cli::args::ReportFormat;
 use crate::cli::terminal::exit::CliError;
 use crate::cli::terminal::output;
+
+/// Shorter lines of a program's output occur in any message by chance.
+const MIN_QUOTED_BYTES: usize = 4;
 
 /// Prints the result. With `--quiet`, a successful backup shows only its new warnings.
 ///
@@ -138,9 +142,10 @@ pub(super) fn overall(result: &BackupResult) -> Overall {
         return Overall::Error;
     }
     if result.published.is_some() {
-        return match (result.objections.first(), &result.level_advice) {
-            (Some(_), _) => Overall::Fail,
-            (None, Some(_)) => Overall::Error,
+        return match (result.objections.iter().map(|objection| objection.readiness).max(), &result.level_advice) {
+            (Some(Readiness::NotReady), _) => Overall::Fail,
+            (_, Some(_)) => Overall::Error,
+            (Some(_), None) => Overall::Inconclusive,
             (None, None) => Overall::Pass,
         };
     }
@@ -174,7 +179,10 @@ pub(super) fn problems_of_published(result: &BackupResult) -> impl Iterator<Item
     /// The receipt and `veritar status` list all lost items.
     const MAX_OBJECTIONS: usize = 10;
     let objections = result.objections.iter().take(MAX_OBJECTIONS);
-    let problems = objections.map(|objection| format!("not ready to restore: {}", objection.message));
+    let problems = objections.map(|objection| match objection.readiness {
+        Readiness::NotReady => format!("not ready to restore: {}", objection.message),
+        _ => format!("not checked completely: {}", objection.message),
+    });
     problems.chain(result.level_advice.clone()).filter(|_| result.published.is_some())
 }
 
@@ -182,6 +190,36 @@ pub(super) fn problems_of_published(result: &BackupResult) -> impl Iterator<Item
 pub(super) fn is_among_problems(result: &BackupResult, warning: &str) -> bool {
     let option = warning.split('`').find(|text| text.starts_with("--accept-loss"));
     problems_of_published(result).any(|problem| problem.contains(option.unwrap_or(warning)))
+}
+
+/// Like [`reason`], but without anything that a program has written, which may be secret.
+pub(super) fn public_reason(result: &BackupResult) -> String {
+    let mut reason = match (result.errors.first(), result.outcome.as_deref().and_then(deciding_finding)) {
+        (Some(BackupError::Command(error)), _) => format!("`{}` {}", error.command, error.cause),
+        // Except for those about names and counts, a finding can quote the data.
+        (None, Some(finding)) if result.published.is_none() && Area::of(finding.code) != Area::Rule => {
+            format!("verification did not pass: {} ({})", finding.code.title, finding.code.id)
+        }
+        _ => reason(result),
+    };
+    // The messages about a product can quote what its programs have said.
+    let said = result.receipt.ran.iter().flat_map(|command| &command.said).map(|line| line.trim());
+    for line in said.filter(|line| line.len() >= MIN_QUOTED_BYTES) {
+        reason = reason.replace(line, "[output]");
+    }
+    escaped_message(&reason)
+}
+
+/// Returns the one line that a monitoring service receives about a run that has not passed.
+pub(super) fn public_summary(result: &BackupResult) -> String {
+    let Receipt { archive, family, .. } = &result.receipt;
+    let subject = match (&result.published, archive.is_empty()) {
+        (Some(_), _) => format!("{archive}: verified and published, but"),
+        (None, false) => format!("{archive}: not published:"),
+        (None, true) if family.is_empty() => "no backup:".to_owned(),
+        (None, true) => format!("no backup of the series {family}:"),
+    };
+    format!("{} {} {}\n", styled_verdict(overall(result)), escaped_message(&subject), public_reason(result))
 }
 
 /// Says why a backup has failed, or needs attention.

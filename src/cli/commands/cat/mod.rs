@@ -12,12 +12,13 @@ use veritar_core::{Charset, composed, escaped, escaped_message, normalized, unes
 use veritar_io::ArchivePath;
 use veritar_report::listed_name;
 use veritar_verify::{
-    ArchiveReader, ExpectedMembers, ReadOptions, Reliance, SimilarPaths, assess_members, write_salvaged_tar,
+    ArchiveReader, ExpectedMembers, ReadOptions, Reliance, SeverityOverrides, SimilarPaths, assess_members,
+    write_salvaged_tar,
 };
 
 use crate::cli::args::archive_path::file_parser;
 use crate::cli::args::secrets::Secrets;
-use crate::cli::args::{CharsetArgs, ReadArgs, options};
+use crate::cli::args::{AcceptArgs, CharsetArgs, ReadArgs, options};
 use crate::cli::read::archive_files::ArchiveFiles;
 use crate::cli::read::charset;
 use crate::cli::read::inspect::{self, ArchiveCount};
@@ -73,6 +74,8 @@ pub(crate) struct Cat {
     #[arg(long)]
     pub(crate) salvage: bool,
     #[command(flatten)]
+    accepted: AcceptArgs,
+    #[command(flatten)]
     pub(crate) reading: ReadArgs,
 }
 
@@ -80,7 +83,8 @@ pub(crate) fn run(args: &Cat) -> Result<Exit, CliError> {
     let mut options = options::read_options(&args.reading, "none", "none")?;
     options.salvage = args.salvage;
     let files = ArchiveFiles::new(&args.archive, &args.volumes)?;
-    let Some(member) = &args.member else { return write_tar(args, &files, &options) };
+    let severities = args.accepted.severities()?;
+    let Some(member) = &args.member else { return write_tar(args, &files, &options, &severities) };
     let member = member.as_bytes();
     args.names.check(files.can_be_read_again())?;
     let mut secrets = Secrets::gather(&args.reading.keys, files.has_standard_input())?;
@@ -123,7 +127,7 @@ pub(crate) fn run(args: &Cat) -> Result<Exit, CliError> {
             name.paths = resolved.paths.iter().map(|path| comparable(path)).collect();
             names = resolved;
         } else {
-            break read.report(ArchiveCount::One)?;
+            break read.report(ArchiveCount::One, &severities)?;
         }
     };
     let archive_name = inspected.archive.as_ref().map(|archive| archive.outcome.archive.clone()).unwrap_or_default();
@@ -198,7 +202,12 @@ fn print_similar(similar: &SimilarPaths, prefix: &[u8]) {
 }
 
 /// Writes the whole tar without its compression and encryption or, with `--salvage`, a new tar of the readable members.
-fn write_tar(args: &Cat, files: &ArchiveFiles, options: &ReadOptions) -> Result<Exit, CliError> {
+fn write_tar(
+    args: &Cat,
+    files: &ArchiveFiles,
+    options: &ReadOptions,
+    severities: &SeverityOverrides,
+) -> Result<Exit, CliError> {
     if !args.reading.inside.is_empty() {
         return Err(CliError::Usage(
             "--inside needs a MEMBER; to write the inner archive itself, use `veritar cat ARCHIVE MEMBER`".to_owned(),
@@ -217,7 +226,7 @@ fn write_tar(args: &Cat, files: &ArchiveFiles, options: &ReadOptions) -> Result<
             written.and_then(|_| out.flush()).map_err(|error| output_error(&error))?;
             reader.read(SkipAllSink, |_| Ok(()))
         })?;
-    let (condition, _) = read.report(ArchiveCount::One)?.conclude();
+    let (condition, _) = read.report(ArchiveCount::One, severities)?.conclude();
     Ok(condition.into())
 }
 

@@ -15,7 +15,7 @@ use std::sync::Arc;
 
 use clap::{Args as ClapArgs, ValueEnum, ValueHint};
 use veritar_audit::CatalogEntry;
-use veritar_core::{ArchiveCondition, Entry, code};
+use veritar_core::{ArchiveCondition, Entry};
 use veritar_history::SharedDirectory;
 use veritar_io::ArchivePath;
 use veritar_report::{Compared, ComparedSides, DiffResult, write_diff, write_diff_document};
@@ -28,7 +28,7 @@ use veritar_verify::{
 use crate::cli::args::archive_path::path_parser;
 use crate::cli::args::results::ResultsArgs;
 use crate::cli::args::secrets::Secrets;
-use crate::cli::args::{ReadArgs, ReportFormat, options};
+use crate::cli::args::{AcceptArgs, ReadArgs, ReportFormat, options};
 use crate::cli::read::archive_files::ArchiveFiles;
 use crate::cli::read::inspect::{self, ArchiveCount};
 use crate::cli::read::member_source::{MemberSource, SavedListing, SourceKind, warn_about_listed_archive};
@@ -117,6 +117,8 @@ pub(crate) struct Diff {
     pub(crate) one_file_system: bool,
     #[command(flatten)]
     stored: ResultsArgs,
+    #[command(flatten)]
+    accepted: AcceptArgs,
     #[command(flatten)]
     pub(crate) reading: ReadArgs,
 }
@@ -465,11 +467,15 @@ impl SideReader<'_> {
             SideContent::Archive(archive) => *archive,
             SideContent::Summary(_) => return Ok(false),
             SideContent::Listing(listing) => {
-                let condition = listing.read(|entry, digests| match select(entry) {
+                let listed = listing.read(|entry, digests| match select(entry) {
                     Some(value) => receive(value, Some(digests)),
                     None => ControlFlow::Continue(()),
                 })?;
-                warn_about_listed_archive(&name, condition);
+                warn_about_listed_archive(&name, listed);
+                if listed.gap().is_some() {
+                    self.exit = self.exit.worse(Exit::Inconclusive);
+                }
+                let condition = listed.condition_of_listing();
                 (self.condition, self.last_condition) = (self.condition.max(condition), condition);
                 return Ok(true);
             }
@@ -499,12 +505,9 @@ impl SideReader<'_> {
             };
             inspect::read(archive, Reliance::Content, &inside, &options, &mut self.secrets, new_sink, finish)?
         };
-        let inspected = reading.report(ArchiveCount::Several)?;
+        let inspected = reading.report(ArchiveCount::Several, &self.args.accepted.severities()?)?;
         self.last_read = inspected.archive.as_ref().map(|archive| ReadFacts::of(&archive.outcome)).unwrap_or_default();
-        // `verify` also fails such an archive, because it may have been truncated between two members.
-        if inspected.findings().iter().any(|finding| finding.code == &code::TAR_END_MISSING) {
-            self.exit = self.exit.worse(Exit::Fail);
-        }
+
         let (condition, sink_result) = inspected.result();
         (self.condition, self.last_condition) = (self.condition.max(condition), condition);
         self.exit = self.exit.worse(condition);

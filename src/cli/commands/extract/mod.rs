@@ -27,7 +27,7 @@ use crate::cli::args::archive_path::file_parser;
 use crate::cli::args::given_records::{self, GivenRecords};
 use crate::cli::args::inputs::Inputs;
 use crate::cli::args::secrets::Secrets;
-use crate::cli::args::{CharsetArgs, ReadArgs, ReportFormat, options};
+use crate::cli::args::{AcceptArgs, CharsetArgs, ReadArgs, ReportFormat, options};
 use crate::cli::read::archive_files::ArchiveFiles;
 use crate::cli::read::charset;
 use crate::cli::read::member_names::MemberNames;
@@ -139,12 +139,8 @@ pub(crate) struct ExtractArgs {
     /// checks, give `--skip-content '**'`. The archive itself is still checked.
     #[arg(long, value_name = "PATTERN", hide_short_help = true)]
     skip_content: Vec<String>,
-    /// Lower the severity of a finding code to warning or info (repeatable)
-    ///
-    /// Use this to accept an archive that you have checked in another way. For example, `--severity
-    /// rule/archive-form=warning` accepts a tar without an end marker. You cannot lower an error about damage.
-    #[arg(long, value_name = "CODE=SEVERITY", help_heading = "Trust", hide_short_help = true)]
-    severity: Vec<String>,
+    #[command(flatten)]
+    accepted: AcceptArgs,
     /// Require this digest of the archive file: sha256:HEX, blake3:HEX or md5:HEX
     #[arg(long, value_name = "ALGORITHM:HEX", help_heading = "Trust", hide_short_help = true)]
     digest: Option<String>,
@@ -242,7 +238,7 @@ impl ExtractArgs {
         options.keep_privileges = self.keep_privileges;
         options.checked_content = PathFilter::new(&[], &self.skip_content)
             .map_err(|invalid| CliError::Usage(format!("--skip-content: {invalid}")))?;
-        options.severities = options::severities(&self.severity)?;
+        options.severities = self.accepted.severities()?;
         for (code, _) in options.severities.settings().iter().filter(|(_, severity)| *severity == Severity::Error) {
             output::print_warning(&format!("{}=error has no effect on an extraction; use `veritar verify`", code.id));
         }

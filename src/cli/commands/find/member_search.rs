@@ -14,8 +14,8 @@ use veritar_history::SharedDirectory;
 use veritar_io::ArchivePath;
 use veritar_report::DecodedNames;
 use veritar_verify::{
-    Archive, ComparedMember, DeepSearch, Digests, Error, Hit, MemberDigester, MemberTally, NameFilter, Progress, Query,
-    ReadOptions, Reliance, StoredList, StoredMember, WithUnchanged, has_archive_suffix,
+    Archive, ComparedMember, DeepSearch, Digests, Error, Hit, ListedArchive, MemberDigester, MemberTally, NameFilter,
+    Progress, Query, ReadOptions, Reliance, StoredList, StoredMember, WithUnchanged, has_archive_suffix,
 };
 
 use super::suggestion::{Suggestion, WiderPatterns};
@@ -71,6 +71,10 @@ pub(super) struct ArchiveMembers {
     /// Describes what could not be searched.
     pub(super) gaps: Vec<String>,
     pub(super) is_listing: bool,
+    /// The marks of a listing.
+    pub(super) listed: ListedArchive,
+    /// Whether further archives may have followed this one in its listing.
+    pub(super) may_lack_successors: bool,
     pub(super) condition: ArchiveCondition,
     pub(super) charset: Option<Charset>,
     /// The modification time of the newest member, matching or not, in seconds since 1970.
@@ -244,6 +248,7 @@ impl MemberSearch {
         };
         let wanted = self.query.digest.as_ref();
         let mut archives = BTreeMap::new();
+        let mut has_end = false;
         let mut free_bytes = self.options.limits.compared_bytes;
         listing.read_several(|origin, entry, digests| {
             let source = origin.source.unwrap_or_default();
@@ -255,7 +260,9 @@ impl MemberSearch {
             tally.add(entry);
             // A listing does not name the unchanged files that such a directory of an incremental archive has.
             found.may_have_others |= entry.kind == EntryKind::Directory && entry.stored_size > 0;
-            found.condition = found.condition.max(origin.condition);
+            found.listed.add(origin.archive);
+            // The listing of one archive names no source, and ends with that archive.
+            has_end |= origin.may_end_listing || origin.source.is_none();
             let lacks_digest =
                 wanted.is_some_and(|wanted| wanted.legacy_algorithms().any() || digests.sha256.is_none());
             if lacks_digest && entry.kind.is_file() && entry.size > 0 && found.gaps.is_empty() {
@@ -271,6 +278,13 @@ impl MemberSearch {
             if found.is_too_large { ControlFlow::Break(()) } else { ControlFlow::Continue(()) }
         })?;
 
+        if let Some((last, _)) = archives.values_mut().next_back() {
+            last.may_lack_successors = !has_end;
+        }
+        for (found, _) in archives.values_mut() {
+            found.condition = found.listed.condition_of_listing();
+            found.has_read_inner_archives = found.listed.is_nested;
+        }
         if archives.is_empty() {
             archives.insert(String::new(), no_members());
         }
@@ -293,8 +307,11 @@ impl MemberSearch {
         // A compressed member can hide a content, but no name.
         let wrapped = if self.query.digest.is_some() { tally.wrapped } else { 0 };
         // With --nested, a listing has a gap instead.
-        let unopened =
-            if found.is_listing && self.query.is_nested { 0 } else { tally.archives.saturating_add(wrapped) };
+        let unopened = if found.is_listing && (self.query.is_nested || found.listed.is_nested) {
+            0
+        } else {
+            tally.archives.saturating_add(wrapped)
+        };
         ArchiveMembers { newest: tally.newest, shared: tally.shared, unopened, link_targets: HashMap::new(), ..found }
     }
 

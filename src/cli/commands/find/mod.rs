@@ -18,12 +18,14 @@ use clap::{Args as ClapArgs, ValueEnum, ValueHint};
 use veritar_core::{ArchiveCondition, counted_as, escaped_message, escaped_short};
 use veritar_io::ArchivePath;
 use veritar_report::{FoundMember, TextWriter as _, listed_name, write_found, write_found_document, write_found_lines};
-use veritar_verify::{FoundArchives, MemberBounds, NameFilter, NamePattern, Progress, Query, has_archive_suffix};
+use veritar_verify::{
+    FoundArchives, MemberBounds, NameFilter, NamePattern, Progress, Query, SeverityOverrides, has_archive_suffix,
+};
 
 use crate::cli::args::archive_path::path_parser;
 use crate::cli::args::results::ResultsArgs;
 use crate::cli::args::secrets::{Secrets, SharedSecrets};
-use crate::cli::args::{CharsetArgs, ReadArgs, SearchArgs, options};
+use crate::cli::args::{AcceptArgs, CharsetArgs, ReadArgs, SearchArgs, options};
 use crate::cli::read::batch::for_each_archive;
 use crate::cli::read::inspect::ArchiveCount;
 use crate::cli::read::member_source::{MemberSource, SourceKind, warn_about_listed_archive};
@@ -112,6 +114,8 @@ pub(crate) struct FindArgs {
     #[command(flatten)]
     bounds: BoundsArgs,
     #[command(flatten)]
+    accepted: AcceptArgs,
+    #[command(flatten)]
     pub(crate) reading: ReadArgs,
 }
 
@@ -173,6 +177,7 @@ pub(crate) fn run(args: &mut FindArgs) -> Result<Exit, CliError> {
     let mut options = options::read_options(&args.reading, "sha256", "none")?;
     options.salvage = args.salvage;
     let max_bytes = options.limits.compared_bytes;
+    let severities = args.accepted.severities()?;
     let secrets = Secrets::gather(&args.reading.keys, args.archives.iter().any(ArchivePath::is_standard_input))?;
     let mut exit = Exit::Pass;
     let mut not_searched = Vec::new();
@@ -212,7 +217,7 @@ pub(crate) fn run(args: &mut FindArgs) -> Result<Exit, CliError> {
             not_searched.push(format!("{path}, which is no backup"));
             return ControlFlow::Continue(());
         }
-        let (archive_exit, archives) = report(path, reading);
+        let (archive_exit, archives) = report(path, reading, &severities);
         exit = exit.worse(archive_exit);
         unread += usize::from(archives.is_empty());
         if let Some((_, found)) = archives.first() {
@@ -250,7 +255,12 @@ pub(crate) fn run(args: &mut FindArgs) -> Result<Exit, CliError> {
     if searched.iter().any(|archive| !archive.found.gaps.is_empty()) {
         exit = exit.worse(Exit::Inconclusive);
     }
+    let has_partial_listing =
+        searched.iter().any(|archive| archive.found.listed.gap().is_some() || archive.found.may_lack_successors);
     let found = history(searched, &succession);
+    if has_partial_listing && found.is_empty() {
+        exit = exit.worse(Exit::Inconclusive);
+    }
     write(args, &found, count, unread, &not_searched, command.as_deref())?;
     stored.report(count);
     let was_slow = has_archives && can_use_results && started.elapsed() >= LONG_SEARCH;
@@ -284,6 +294,9 @@ fn gaps_in(searched: &[SearchedArchive], args: &FindArgs) -> Vec<String> {
     let mut gaps = Vec::new();
     for SearchedArchive { path, found } in searched {
         gaps.extend(found.gaps.iter().map(|gap| format!("in {path}, {gap}")));
+        if found.may_lack_successors {
+            gaps.push(format!("any archives after {path}, because the listing lacks its last line"));
+        }
         match found.condition {
             ArchiveCondition::Intact => {}
             _ if found.is_listing => gaps.push(format!("any members that the listing of {path} lacks")),
@@ -316,16 +329,20 @@ fn gaps_in(searched: &[SearchedArchive], args: &FindArgs) -> Vec<String> {
 
 /// Reports the problems of one archive or listing. Returns its exit code, and the members of each archive in it. There
 /// is none if the file could not be read or is forged.
-fn report(path: &ArchivePath, searched: Result<Searched, CliError>) -> (Exit, Vec<(ArchivePath, ArchiveMembers)>) {
+fn report(
+    path: &ArchivePath,
+    searched: Result<Searched, CliError>,
+    severities: &SeverityOverrides,
+) -> (Exit, Vec<(ArchivePath, ArchiveMembers)>) {
     let reported = searched.and_then(|searched| match searched {
         Searched::Listing(archives) => {
             for (archive, found) in &archives {
-                warn_about_listed_archive(&archive.name(), found.condition);
+                warn_about_listed_archive(&archive.name(), found.listed);
             }
             Ok((Exit::Pass, archives))
         }
         Searched::Archive(reading, mut found) => {
-            let (condition, sink_result) = reading.report(ArchiveCount::Several)?.brief_result();
+            let (condition, sink_result) = reading.report(ArchiveCount::Several, severities)?.brief_result();
             found.condition = condition;
             Ok((condition.into(), sink_result.map(|()| (path.clone(), *found)).into_iter().collect()))
         }

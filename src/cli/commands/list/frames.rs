@@ -12,7 +12,7 @@ use super::{List, ListFormat};
 use crate::cli::args::options;
 use crate::cli::args::secrets::Secrets;
 use crate::cli::read::archive_files::ArchiveFiles;
-use crate::cli::read::inspect::inspect;
+use crate::cli::read::inspect::{ArchiveCount, inspect};
 use crate::cli::terminal::exit::{CliError, Exit};
 use crate::cli::terminal::output;
 
@@ -50,7 +50,8 @@ pub(crate) fn run(args: &List, files: &ArchiveFiles) -> Result<Exit, CliError> {
         &mut secrets,
         new_writer,
         SegmentWriter::finish,
-    )?;
+    )?
+    .report(ArchiveCount::One, &args.accepted.severities()?)?;
     if is_document {
         end_document(has_begun, &inspected.findings()).map_err(|error| CliError::output(&error))?;
     }

@@ -29,7 +29,8 @@ pub(crate) fn run(
     let (archive, digests) = files.open_hashed(&options, (volume_hashes, legacy));
 
     let mut secrets = Secrets::gather(&args.reading.keys, files.has_standard_input())?;
-    let inspected = inspect(archive, Reliance::Names, &args.reading, &options, &mut secrets, |_| SkipAllSink, Ok)?;
+    let inspected = inspect(archive, Reliance::Names, &args.reading, &options, &mut secrets, |_| SkipAllSink, Ok)?
+        .report(ArchiveCount::One, &args.accepted.severities()?)?;
     let Some(archive) = inspected.archive else { return Ok(inspected.outer.into()) };
     let outcome = archive.outcome;
     let files: Vec<_> = digests.finish().collect();

@@ -4,8 +4,8 @@
 //! their own modules.
 
 mod frames;
-mod last_line;
 mod layers;
+mod marks;
 mod shelf;
 mod volumes;
 
@@ -31,13 +31,14 @@ use crate::cli::args::results::ResultsArgs;
 use crate::cli::args::secrets::Secrets;
 use crate::cli::args::typed_options::TypedOptions;
 use crate::cli::args::values::listed_hashes;
-use crate::cli::args::{CharsetArgs, ReadArgs, given_records, options};
+use crate::cli::args::{AcceptArgs, CharsetArgs, ReadArgs, given_records, options};
 use crate::cli::read::archive_files::{ArchiveFiles, FileDigests};
 use crate::cli::read::charset;
 use crate::cli::read::inspect::{self, ArchiveCount, Inspected, Unreported, inspect};
 use crate::cli::read::stored::Stored;
 use crate::cli::terminal::exit::{CliError, Exit};
 use crate::cli::terminal::output;
+use marks::MarkedLines;
 use volumes::VolumeArgs;
 
 const STRUCTURE: &str = "Archive structure";
@@ -140,6 +141,8 @@ pub(crate) struct List {
     #[command(flatten)]
     stored: ResultsArgs,
     #[command(flatten)]
+    accepted: AcceptArgs,
+    #[command(flatten)]
     pub(crate) reading: ReadArgs,
 }
 
@@ -202,7 +205,9 @@ pub(crate) fn run(args: &List, given: &TypedOptions) -> Result<Exit, CliError> {
     }
     let mut secrets = Secrets::gather(&args.reading.keys, files.has_standard_input())?;
     let stored = open_results(args, digests)?;
-    let (exit, selection) = list_members(args, &files, selection, digests, &mut secrets, &stored, None)?;
+    let run = ListingRun { args, digests, stored: &stored, marks: MarkedLines::of(args), found: None };
+    let (exit, selection) = list_members(&run, &files, selection, &mut secrets)?;
+    run.finish(true)?;
     stored.report(1);
     Ok(report_unmatched(&selection, exit))
 }
@@ -238,16 +243,40 @@ fn open_results(args: &List, digests: ListedDigests) -> Result<Stored, CliError>
     Stored::open(&args.stored, &args.reading, &options::read_options(&args.reading, "none", "none")?)
 }
 
-/// Lists one archive, which may be among those `found`. The returned selection knows which patterns have matched.
+/// All that the archives of one listing share.
+struct ListingRun<'a> {
+    args: &'a List,
+    digests: ListedDigests,
+    stored: &'a Stored,
+    marks: Option<MarkedLines>,
+    /// The result of the search, if several archives are listed.
+    found: Option<&'a FoundArchives>,
+}
+
+impl ListingRun<'_> {
+    /// Listings contain no colours, so the output needs no filter that removes them.
+    fn output(&self) -> Box<dyn Write> {
+        match &self.marks {
+            Some(marks) => Box::new(marks.clone()),
+            None => Box::new(output::raw()),
+        }
+    }
+
+    fn finish(self, has_all_archives: bool) -> Result<(), CliError> {
+        let ended = self.marks.map_or(Ok(()), |marks| marks.end_listing(has_all_archives));
+        ended.map_err(|error| CliError::output(&error))
+    }
+}
+
+/// Lists one archive. The returned selection knows which patterns have matched.
 fn list_members(
-    args: &List,
+    run: &ListingRun<'_>,
     files: &ArchiveFiles,
     selection: ListingSelection,
-    digests: ListedDigests,
     secrets: &mut Secrets,
-    stored: &Stored,
-    found: Option<&FoundArchives>,
 ) -> Result<(Exit, ListingSelection), CliError> {
+    let ListingRun { args, digests, stored, found, .. } = *run;
+    let severities = args.accepted.severities()?;
     let count = if found.is_some() { ArchiveCount::Several } else { ArchiveCount::One };
     let (hashes, legacy) = digests.members;
     let mut options =
@@ -273,7 +302,7 @@ fn list_members(
 
     let source = columns.has_source.then(|| archive.name().to_owned());
     let mut is_header_written = columns.has_source;
-    let last_line = (format == ListingFormat::Jsonl && !args.anomalies).then(last_line::LastLine::default);
+
     let name = escaped(archive.name().as_bytes()).to_string();
     let new_inner = || Box::new(InnerListing::new(&options, legacy, inspect::inner_secrets(secrets)));
     let inner = args.opens_inner_archives()?.then(new_inner);
@@ -289,12 +318,7 @@ fn list_members(
         {
             hasher.expect_mapped_content();
         }
-        // Listings contain no colours, so the output needs no filter that removes them.
-        let out: Box<dyn Write> = match &last_line {
-            Some(last_line) => Box::new(last_line.clone()),
-            None => Box::new(output::raw()),
-        };
-        let mut lister = Lister::new(out, format.writer(columns), hasher, args.anomalies);
+        let mut lister = Lister::new(run.output(), format.writer(columns), hasher, args.anomalies);
         lister.depth = reader.map(ArchiveReader::depth).unwrap_or_default();
         lister.charset = charset;
         lister.selection = selection;
@@ -332,15 +356,16 @@ fn list_members(
         }
         lister
     };
-    let inspected = if let Some(list) = stored_list {
+    let read = if let Some(list) = stored_list {
         let mut lister = new_lister(None);
         let replayed = list.replay(None, &mut |member| lister.add_stored(member, hashes.sha256))?;
         let listed = finish(lister)?;
-        Unreported::from(replayed.try_map(|_| Ok::<_, CliError>(listed))?).report(ArchiveCount::One)?
+        Unreported::from(replayed.try_map(|_| Ok::<_, CliError>(listed))?)
     } else {
         let reliance = if hashes.any() || legacy.any() { Reliance::Content } else { Reliance::Names };
         inspect(archive, reliance, &args.reading, &options, secrets, |reader| new_lister(Some(reader)), finish)?
     };
+    let inspected = read.report(ArchiveCount::One, &severities)?;
     if inspected.is_other_file() && found.is_some_and(|found| paths.iter().all(|path| found.is_unconfirmed(path))) {
         output::print_note(&format!("{name} does not look like a backup"));
         return Ok((Exit::Pass, ListingSelection::default()));
@@ -355,8 +380,8 @@ fn list_members(
     } else {
         ArchiveCondition::Intact
     };
-    if let Some(last_line) = last_line {
-        last_line.finish(inspected.condition().max(inner_condition)).map_err(|error| CliError::output(&error))?;
+    if let Some(marks) = &run.marks {
+        marks.end_archive(inspected.condition().max(inner_condition));
     }
     let inspected = inspected.among(count);
 
@@ -372,7 +397,8 @@ fn list_members(
     }
 
     // The digests of the archive files are listed even if no member could be read.
-    write_end(&findings, file_digests, format, columns, is_header_written).map_err(|error| CliError::output(&error))?;
+    write_end(run.output(), &findings, file_digests, format, columns, is_header_written)
+        .map_err(|error| CliError::output(&error))?;
     let is_damage = |finding: &Finding| {
         finding.severity == Severity::Error && finding.kind() == FindingKind::Damaged && is_salvageable(finding.code)
     };
@@ -420,6 +446,7 @@ fn wants_charset_hint(args: &List, format: ListingFormat) -> bool {
 /// Writes the end of the listing, such as the lines of `--archive-hash`. The header of the format comes first if it is
 /// still missing.
 fn write_end(
+    out: Box<dyn Write>,
     findings: &[Finding],
     digests: FileDigests,
     format: ListingFormat,
@@ -428,7 +455,7 @@ fn write_end(
 ) -> io::Result<()> {
     let writer = format.writer(columns);
     let files: Vec<_> = digests.finish().collect();
-    let mut out = output::buffered();
+    let mut out = io::BufWriter::new(out);
     let has_output = !files.is_empty() || format == ListingFormat::Json;
     if has_output && !is_header_written {
         writer.begin(&mut out)?;

@@ -2,11 +2,15 @@
 
 use std::io::Write as _;
 
+use veritar_core::ArchiveCondition;
 use veritar_io::ArchivePath;
 use veritar_report::{ListingSelection, listed_name};
 use veritar_verify::FoundArchives;
 
-use super::{List, ListFormat, ListedDigests, columns, list_members, listing_format, open_results, report_unmatched};
+use super::marks::MarkedLines;
+use super::{
+    List, ListFormat, ListedDigests, ListingRun, columns, list_members, listing_format, open_results, report_unmatched,
+};
 use crate::cli::args::secrets::Secrets;
 use crate::cli::read::archive_files::ArchiveFiles;
 use crate::cli::read::inspect::ArchiveCount;
@@ -37,6 +41,8 @@ pub(super) fn run(
     let writer = listing_format(args.format).writer(columns(args, digests, ArchiveCount::Several));
     writer.begin(&mut output::raw()).map_err(|error| CliError::output(&error))?;
 
+    let run = ListingRun { args, digests, stored: &stored, marks: MarkedLines::of(args), found: Some(&found) };
+    let mut has_all_archives = found.errors.is_empty();
     for path in &found.paths {
         if path.is_directory() {
             output::print_warning(&format!("{path} is a data directory, not an archive, and was not listed"));
@@ -47,18 +53,23 @@ pub(super) fn run(
                 .map_err(|error| CliError::output(&error))?;
         }
         let files = ArchiveFiles::new(path, &[])?;
-        match list_members(args, &files, args.selection()?, digests, &mut secrets, &stored, Some(&found)) {
+        match list_members(&run, &files, args.selection()?, &mut secrets) {
             Ok((own_exit, matched)) => {
                 exit = exit.worse(own_exit);
                 selection.merge(&matched);
             }
             Err(error @ CliError::InputOutput(_)) => {
                 error.print();
+                has_all_archives = false;
+                if let Some(marks) = &run.marks {
+                    marks.end_archive(ArchiveCondition::Unchecked);
+                }
                 exit = exit.worse(error.exit());
             }
             Err(error) => return Err(error),
         }
     }
+    run.finish(has_all_archives)?;
     stored.forget_deleted(named, &found);
     stored.report(found.paths.len());
     Ok(if exit == Exit::Pass { report_unmatched(&selection, exit) } else { exit })

@@ -69,7 +69,11 @@ struct Case {
 
 pub(crate) fn run(args: &RulesTest) -> Result<Exit, CliError> {
     let limits = Limits::default();
-    let (rules, selection) = options::rules(&args.rules, &[], || built_in_rules().to_vec(), &limits)?;
+    let (mut rules, selection) = options::rules(&args.rules, &[], || built_in_rules().to_vec(), &limits)?;
+    // The cases of a rule file test that file, and not the rules of the products that apply beside it.
+    for file in rules.iter_mut().filter(|set| set.is_from_user()) {
+        *file = Arc::new(file.among(&[]));
+    }
     let mut cases = Vec::new();
     for path in &args.cases {
         cases.extend(read(path, &limits)?);

@@ -115,8 +115,8 @@ fn read(
     let _bar = Bar::start(args.reading.effort.shows_progress(), archive.name(), &BatchProgress::of(&options.progress));
     let new_drafter = |reader: &ArchiveReader| Drafter::new(&options, reader.depth(), draft);
     let inside = options::inside(&args.reading);
-    let inspected =
-        inspect::read(archive, Reliance::Content, &inside, &options, secrets, new_drafter, Ok)?.report(count)?;
+    let inspected = inspect::read(archive, Reliance::Content, &inside, &options, secrets, new_drafter, Ok)?
+        .report(count, &Default::default())?;
 
     let Some(archive) = inspected.archive else {
         return Ok(ControlFlow::Break(report_refusal(Exit::from(inspected.outer))));

@@ -4,6 +4,7 @@
 //! increments. A reference such as `$PASSWORD` is no secret, and is kept too.
 
 mod options;
+mod output;
 mod values;
 
 use std::ffi::OsStr;
@@ -15,6 +16,9 @@ use veritar_core::{Secret, base_name_str};
 use super::command::{REDACTED, quoted};
 use super::words::{Word, ends_word, simple_commands};
 use options::Program;
+
+pub(super) use output::in_variable;
+pub use output::mask_output;
 
 /// Scripts are searched to this depth. `ssh` with `docker exec` and `sh -c` in a script needs three levels.
 const MAX_NESTING: usize = 8;

@@ -1,8 +1,10 @@
 //! Compares located lists with the files of the archive, and decides how serious each difference is.
 
 use std::cell::OnceCell;
+use std::cmp::Ordering;
 use std::collections::{HashMap, HashSet};
 
+use veritar_core::code::Severity;
 use veritar_core::{SkippedCheck, code, counted, escaped_short, hex, to_usize};
 
 use super::location::{LocatedList, sha256_of};
@@ -104,15 +106,20 @@ impl<'c, 'a> Comparison<'c, 'a> {
             return;
         }
 
-        let is_damaged = list.is_newer_than(&found.file) && self.are_most_files_listed();
-        let (code, subject) = match is_damaged {
-            true => (&code::CHECKSUM_MISMATCH, "the newer checksum list"),
-            false => (&code::CHECKSUM_DIFFERS, "the checksum list"),
+        // A job writes its list right after its files, so the same second is no sign of a later edit.
+        let (code, severity, subject) = match list.age_of(&found.file) {
+            Some(Ordering::Less) if self.are_most_files_listed() => {
+                (&code::CHECKSUM_MISMATCH, Severity::Error, "the newer checksum list")
+            }
+            Some(Ordering::Equal) if self.are_most_files_listed() => {
+                (&code::CHECKSUM_DIFFERS, Severity::Error, "the checksum list")
+            }
+            _ => (&code::CHECKSUM_DIFFERS, Severity::Warning, "the checksum list"),
         };
         if self.reported.entry(code.id).or_default().insert(found.id) {
             let (actual, expected, name) = (hex(actual), hex(expected), escaped_short(&list.path));
             let message = format!("the SHA-256 is {actual}, but {subject} {name} states {expected}");
-            faults.add(code, Some(found.member()), message);
+            faults.add_about_member(code, severity, found.member(), message);
         }
     }
 

@@ -51,10 +51,9 @@ impl<'l> LocatedList<'l> {
         Self { source, list, path, offset: link.offset, modified: Some(link.modified), tables }
     }
 
-    /// Whether the list is known to be newer than `file`. Most tar formats store only whole seconds, and members from
-    /// the same second can have been written in either order.
-    pub(super) fn is_newer_than(&self, file: &File) -> bool {
-        self.modified.is_some_and(|modified| file.modified < modified)
+    /// Compares the time of `file` with that of the list, in whole seconds. The result is `None` if that is unknown.
+    pub(super) fn age_of(&self, file: &File) -> Option<std::cmp::Ordering> {
+        self.modified.map(|modified| file.modified.cmp(&modified))
     }
 
     pub(super) fn files(&self) -> impl Iterator<Item = File> {

@@ -69,6 +69,8 @@ pub struct ClientOutline {
     pub may_fire_triggers: bool,
     /// The positions of the statements that configure replication, in order.
     pub replication: Vec<Range<u64>>,
+    /// The positions of `\!` and `system`, with which the client runs a command of the operating system.
+    pub shell_commands: Vec<Range<u64>>,
     /// The table or view that the statements from each line on are about.
     pub subjects: BTreeMap<u64, Option<Vec<u8>>>,
     /// Whether the statements from each line on insert rows.

@@ -95,6 +95,9 @@ impl Builder {
         if self.outline.is_too_large {
             return;
         }
+        if verb.is("system") || statement.tokens == [Token::Symbol(b'\\'), Token::Symbol(b'!')] {
+            self.outline.shell_commands.push(statement.position.clone());
+        }
         if self.add_external_change(verb, rest, &statement.position) {
             return;
         }
@@ -168,6 +171,7 @@ impl Builder {
             [&outline.databases, &outline.qualifiers, &outline.enum_columns, &self.program_targets].map(BTreeSet::len);
         let others = [
             outline.tables.len(),
+            outline.shell_commands.len(),
             // Each table with rows adds two changes.
             outline.subjects.len().max(outline.inserts_rows.len() / 2),
             outline.replication.len(),

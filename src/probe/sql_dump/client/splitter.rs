@@ -31,6 +31,8 @@ pub(super) struct Splitter {
     /// Whether the statement is inside `/*!` and `*/`, which MySQL executes.
     is_in_executed_comment: bool,
     ends_with_line: bool,
+    /// The offset of the `\!` that the current line comment stands for.
+    shell_command_start: Option<u64>,
 }
 
 impl Splitter {
@@ -45,6 +47,7 @@ impl Splitter {
             statement: Statement::default(),
             is_in_executed_comment: false,
             ends_with_line: false,
+            shell_command_start: None,
         }
     }
 
@@ -56,6 +59,7 @@ impl Splitter {
     /// Returns the last delimiter.
     pub(super) fn finish(mut self, report: &mut dyn FnMut(&Statement)) -> Vec<u8> {
         self.read_pending(0, report);
+        self.end_shell_command(report);
         self.end_statement(0, report);
         self.delimiter
     }
@@ -78,6 +82,9 @@ impl Splitter {
             self.line = self.line.saturating_add(to_u64(line_ends));
             self.offset = self.offset.saturating_add(to_u64(used.len()));
             rest = after;
+            if self.state == State::Code {
+                self.end_shell_command(report);
+            }
         }
         let used = pending.len().saturating_sub(rest.len());
         pending.drain(..used);
@@ -118,6 +125,10 @@ impl Splitter {
             }
             // This stands for NULL. After any other backslash follows a command of the client, even among rows.
             [b'\\', b'N', ..] => 2,
+            [b'\\', b'!', ..] if self.is_mysql => {
+                self.shell_command_start = Some(self.offset);
+                self.begin_comment(State::LineComment, 1)
+            }
             [b'\\', ..] if self.is_mysql => {
                 let mut command = Statement::default();
                 command.tokens.push(Token::Symbol(b'\\'));
@@ -151,6 +162,15 @@ impl Splitter {
         }
         self.begin_statement();
         0
+    }
+
+    fn end_shell_command(&mut self, report: &mut dyn FnMut(&Statement)) {
+        if let Some(start) = self.shell_command_start.take() {
+            let mut command = Statement::default();
+            command.tokens.extend([Token::Symbol(b'\\'), Token::Symbol(b'!')]);
+            command.position = start..self.offset;
+            report(&command);
+        }
     }
 
     fn begin_statement(&mut self) {

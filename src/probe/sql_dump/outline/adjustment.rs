@@ -40,6 +40,8 @@ pub enum Adjustment {
     CreatesForeignTable(TableName),
     /// It loads rows into a foreign table. The position includes the rows, and further such statements after it.
     LoadsForeignRows,
+    /// It runs a command of the operating system with this syntax. pg_dump never writes that.
+    RunsProgram(&'static str),
 }
 
 impl Adjustment {

@@ -7,6 +7,7 @@ use veritar_core::to_u64;
 use super::adjustment::{Adjustment, named};
 use super::roles::used_roles;
 use super::{CreatedDatabase, CreatedTablespace, DumpOutline, DumpedDatabase, DumpedTable, TableName, hash_of};
+use crate::sql_dump::shell_commands;
 use crate::sql_dump::statements::{DumpPart, StatementReader};
 use crate::sql_dump::tokens::{Token, after, after_first, after_optional};
 
@@ -87,12 +88,18 @@ impl OutlineBuilder {
             DumpPart::Command(text) => {
                 self.is_after_foreign_rows = false;
                 let end = offset.saturating_add(to_u64(text.trim_ascii_end().len())).saturating_add(1);
-                self.add_command(text.trim_ascii(), offset..end);
+                match shell_commands::syntax_of(part) {
+                    Some(syntax) => self.adjust(offset..end, Adjustment::RunsProgram(syntax)),
+                    None => self.add_command(text.trim_ascii(), offset..end),
+                }
             }
             DumpPart::Semicolon => self.statement_end = offset.saturating_add(1),
             DumpPart::EmptyStatement => self.adjust(offset..offset.saturating_add(1), Adjustment::Empty),
             DumpPart::EndOfRows if self.is_after_foreign_rows => self.extend_last_adjustment(offset),
-            DumpPart::Tokens(tokens, rows) => self.add_statement(tokens, *rows, offset..self.statement_end),
+            DumpPart::Tokens(tokens, rows) => match shell_commands::syntax_of(part) {
+                Some(syntax) => self.adjust(offset..self.statement_end, Adjustment::RunsProgram(syntax)),
+                None => self.add_statement(tokens, *rows, offset..self.statement_end),
+            },
             DumpPart::CopiedRows(rows) => {
                 if let Some(name) = self.copied_table.take() {
                     self.add_rows(name, Some(*rows));

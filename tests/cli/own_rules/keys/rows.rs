@@ -308,6 +308,7 @@ pub(super) const CONDITIONS: &[Condition] = &[
         good: "tar -xf corpus/cluster/swarm-*.tgz -C d",
         bad: "wal=$(find d -name *.wal | head -1); cp $wal ${wal%/*}/00000000000000ff-00000000000000ff.wal",
         code: "raft/",
+        options: "--rules none",
         ..CONDITION
     },
     Condition {

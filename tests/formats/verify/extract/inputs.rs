@@ -81,14 +81,14 @@ fn a_dump_is_extracted_as_one_private_file() {
 }
 
 #[test]
-fn a_damaged_dump_in_an_intact_archive_is_a_warning() {
+fn a_damaged_dump_is_extracted() {
     let site = Site::new();
     let dump = databases::mysql_dump("shop", "8.0.36");
     let truncated = &dump.as_bytes()[..dump.rfind("-- Dump completed").unwrap()];
     site.write("archive", Tarball::default().file("shop.sql", truncated).file("other", b"x").end());
     site.write("shop.sql.gz", gzip(truncated));
 
-    site.extract("archive --to member").assert(0, &["sql/truncated-dump"]);
+    site.extract("archive --to member").assert(3, &["source/unproved", "sql/truncated-dump"]);
     site.extract("shop.sql.gz --to single").assert(0, &["sql/truncated-dump"]);
     site.extract("archive other --to unselected").assert(0, &NONE);
     site.extract("archive --to unchecked --skip-content '*.sql'").assert(0, &NONE);

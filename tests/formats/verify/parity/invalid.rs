@@ -90,6 +90,6 @@ fn a_set_cannot_demand_far_more_output_than_it_has_data() {
     folder.write("a", &block);
     // The kernel ends the program if it writes more than 4 MB.
     let (code, output) = folder.run("ulimit -f 4000; veritar repair a --to repaired");
-    assert!(code == 1 && output.contains("--limit par2-growth-bytes"), "{code}: {output}");
+    assert!(code == 3 && output.contains("--limit par2-growth-bytes"), "{code}: {output}");
     assert!(!folder.path("repaired").exists());
 }

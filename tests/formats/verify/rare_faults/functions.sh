@@ -33,7 +33,7 @@ bytes() {
 probed() {
     printf "schema = 1\nid = 'site'\n[[entry]]\npath = '%s'\nprobe = { kind = '%s' %s }\n" "$4" "$3" "${5:-}" > site.toml
     tar -cf probed.tar "$4" site.toml
-    says "$1" "$2" verify probed.tar --rules site.toml
+    says "$1" "$2" verify probed.tar --rules site.toml --rules none
 }
 
 # Usage: offset_of FILE PATTERN

@@ -17,11 +17,11 @@ veritar list --format jsonl --hash sha256 a.tar | cat - anomalies.json > mixed.j
 says 2 'it is a finding' diff mixed.json a.tar
 
 mkdir huge; cp a.tar huge; truncate -s 65M huge/SHA256SUMS
-says 0 'larger than 67108864 bytes' verify huge/a.tar
+says 3 'larger than 67108864 bytes' verify huge/a.tar
 
 # One remaining block is enough to rebuild any number of equal ones.
 head -c 1M /dev/zero > zeros; tar -cf zeros.tar zeros; par2 create -qq -s4096 -c2 zeros.tar > log; truncate -s 16K zeros.tar
-says 1 par2-growth-bytes repair zeros.tar --to repaired.tar --limit par2-growth-bytes=1000
+says 3 par2-growth-bytes repair zeros.tar --to repaired.tar --limit par2-growth-bytes=1000
 
 mkdir backups
 veritar backup command --name a --to backups --unencrypted -- cat a.tar > log 2>&1

@@ -314,7 +314,7 @@ fn checksums_of_parts_do_not_prove_the_whole() {
         assert!(code == 1 && !list.lines().any(|line| line.starts_with("proved")), "{case}: {text}{list}");
     }
     // The listing of an earlier backup, which had two members.
-    let listing = "head -c 11264 small > old; veritar list old --format jsonl --hash sha256 > listing 2> log";
+    let listing = "head -c 11264 small > old; veritar list old --format jsonl --hash sha256 > listing 2> log || true";
     assert_eq!(folder.run(&format!("rm new*; {listing}; {REPAIR} --listing listing")).0, 1);
     // The PAR2 files of an earlier backup.
     let earlier = "cp small old; par2 create -q -s512 -c40 old > log; cp dump old; sha256sum old > old.sha256";

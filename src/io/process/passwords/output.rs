@@ -1,0 +1,71 @@
+//! Finds the passwords in a line that a program has written, such as the trace of a shell with `set -x`.
+
+use std::ops::Range;
+
+use veritar_core::Secret;
+
+use super::super::command::REDACTED;
+use super::super::words::Word;
+use super::{as_ascii, replaced, search_command, search_script, values};
+
+/// Returns `line` with its passwords masked, and adds their values to `passwords`.
+pub fn mask_output(line: &[u8], passwords: &mut Vec<Secret>) -> Vec<u8> {
+    let is_trace = line.starts_with(b"+");
+    // Most lines are names of files, and there can be millions of them.
+    if !is_trace && memchr::memchr2(b'=', b':', line).is_none() && memchr::memmem::find(line, b" -").is_none() {
+        return line.to_vec();
+    }
+
+    let prompt_bytes = line.iter().take_while(|byte| **byte == b'+').count();
+    let (prompt, command) = line.split_at(prompt_bytes);
+    let mut places = search_script(command, 0, passwords);
+    // dash prints its words without quotes, so the special characters in a password look like syntax.
+    let plain_words = Word::split_at_spaces(command);
+    for (word, parts) in search_command(&plain_words, super::MAX_NESTING, &mut Vec::new()) {
+        for place in parts.into_iter().filter_map(|part| word.origin(part)) {
+            // In a word with quotes, the shell's reading is right.
+            if !word.bytes.iter().any(|byte| matches!(byte, b'\'' | b'"')) && !has_mask(command, &place) {
+                passwords.push(Secret::new(command[place.clone()].to_vec()));
+                places.push(place);
+            }
+        }
+    }
+    for place in field_values(&as_ascii(command)).filter(|place| !has_mask(command, place)) {
+        passwords.push(Secret::new(command[place.clone()].to_vec()));
+        places.push(place);
+    }
+
+    let masks = places.into_iter().map(|place| (place, REDACTED.to_owned())).collect();
+    [prompt, &replaced(command, masks)].concat()
+}
+
+fn has_mask(text: &[u8], place: &Range<usize>) -> bool {
+    text[place.clone()].starts_with(REDACTED.as_bytes())
+}
+
+/// Finds the values of secret fields in JSON, and of a header or a setting in YAML that fills the line.
+fn field_values(line: &str) -> impl Iterator<Item = Range<usize>> {
+    // curl puts `>` or `<` before the headers that it shows.
+    let field = line.trim_start_matches([' ', '\t', '>', '<']);
+    let indentation = line.len() - field.len();
+    let whole_line = values::in_header(field).map(|value| indentation + value.start..indentation + value.end);
+
+    let in_json = line.match_indices("\":").filter_map(|(name_end, separator)| {
+        let (_, name) = line[..name_end].rsplit_once('"')?;
+        let value = line[name_end + separator.len()..].trim_start().strip_prefix('"')?;
+        let is_closing = |(end, _): &(usize, &str)| !value[..*end].ends_with('\\');
+        let length = value.match_indices('"').find(is_closing).map_or(value.len(), |(end, _)| end);
+        let start = line.len() - value.len();
+        values::is_secret_name(name).then_some(start..start + length)
+    });
+    whole_line.into_iter().chain(in_json).filter(|place| !place.is_empty())
+}
+
+/// Returns the passwords in the variable `name`, which are its whole `value` or a part of a URL in it.
+pub(crate) fn in_variable(name: &[u8], value: &[u8]) -> Vec<Secret> {
+    let places = match values::is_secret_name(&as_ascii(name)) {
+        true => Vec::from_iter(std::iter::once(0..value.len())),
+        false => values::in_word(&as_ascii(value)),
+    };
+    places.into_iter().map(|place| Secret::new(value[place].to_vec())).collect()
+}

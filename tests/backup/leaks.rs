@@ -1,0 +1,81 @@
+//! A password, and the content of an encrypted archive, reach nobody who could not read them before.
+
+use support::machine::Machine;
+use support::shell::Shell;
+
+use crate::notify::Monitor;
+
+/// Each line of a script gets a password of its own in place of `@`, so that no spelling hides behind another.
+const SPELLINGS: [&str; 15] = [
+    "PGPASSWORD=@ true",
+    "export MYSQL_PWD=@",
+    "DB_PASS='@'; true \"$DB_PASS\"",
+    "PASSWORD=$(echo @)",
+    "true --password=@",
+    "true --password @",
+    "mysqldump -u shop -p@ 2>&1 | cat > /dev/null",
+    "true postgresql://shop:@%40x@db/shop",
+    "true 'host=db password=@'",
+    "true curl -u shop:@ -H 'X-Other: 1'",
+    "TOKEN='x;(@'",
+    "echo 'cannot open mysql://shop:@@db/shop' >&2",
+    "echo '> Authorization: Bearer @' >&2",
+    "echo '{\"user\": \"shop\", \"password\": \"@\"}' >&2",
+    "echo \"login failed for $SITE_PASSWORD and $1\" >&2",
+];
+
+#[test]
+fn a_password_appears_in_no_output() {
+    let machine = Machine::new();
+    let monitor = Monitor::start(&machine, false, "200 OK");
+    let shell = Shell::new(
+        "mkdir b; printf '#!/bin/sh\\ncat > notified; env | grep ^VERITAR_ >> notified' > tell; chmod +x tell",
+    );
+    let mut runs = 0;
+    for interpreter in ["sh", "bash"] {
+        for (number, spelling) in SPELLINGS.iter().enumerate() {
+            let line = spelling.replacen('@', &format!("Tr0ub4dor{number}"), 1);
+            // A message that a program writes itself is also tested without the trace of its `echo`.
+            let trace = if line.starts_with("echo") { "" } else { "set -x" };
+            shell.write("dump.sh", format!("{trace}\n{line}\necho 'no route to the database' >&2; exit 1").as_bytes());
+            let (code, out, log) = shell.run(&format!(
+                "SITE_PASSWORD=Tr0ub4dorEnv VERITAR_LOG=debug veritar backup command --name shop --to b --unencrypted -v \
+                 --ping {} --notify ./tell -- {interpreter} dump.sh --password=Tr0ub4dorArg",
+                monitor.url
+            ));
+            assert_eq!((code, out.contains("no route to the database")), (4, true), "{out}{log}");
+            runs += 1;
+
+            let (_, stored, _) = shell.run("cat b/*.json notified; veritar status b --format json; true");
+            let (_, status, _) = shell.run("veritar status b");
+            let (_, ping, _) = monitor.requests(2 * runs).pop().unwrap();
+            assert!(ping.contains("exit code 1") && !ping.contains("no route"), "{ping}");
+            // The terminal shows each line when it is written, which is before the assignment that gives it away.
+            let log = if line.contains("$(") { String::new() } else { log };
+            for text in [out, log, stored, status, ping] {
+                assert!(!text.contains("Tr0ub4dor"), "{interpreter}: {line}\n{text}");
+            }
+        }
+    }
+}
+
+#[test]
+fn decrypted_files_and_stored_results_are_private() {
+    let shell = Shell::new(
+        "umask 022; mkdir b plain site; seq 90000 > site/page; (umask 077; echo phrase > pw)
+        veritar backup command --name site --level full --to b --passphrase-file pw -- tar -C site -c .
+        tar -czf plain/a.tgz site; head -c -30 b/*.gpg > cut.gpg",
+    );
+    let modes = |script: &str, paths: &str| shell.ok(&format!("umask 022; {script} > /dev/null; stat -c %a {paths}"));
+    let extract = "veritar extract b/*.gpg --passphrase-file pw --to";
+    assert_eq!(modes(&format!("{extract} new/out"), "new new/out new/out/page"), "755\n700\n644\n");
+    assert_eq!(modes("veritar extract plain/a.tgz --to public", "public"), "755\n");
+    let salvage = "{ veritar extract --salvage cut.gpg --passphrase-file pw --allow-unauthenticated --to saved || :; }";
+    assert_eq!(modes(salvage, "saved"), "700\n");
+
+    assert_eq!(modes("veritar audit plain --results own", "own"), "700\n");
+    assert_eq!(shell.ok("find own -perm /077"), "");
+    shell.ok("mkdir -m 775 shared; umask 077; veritar audit plain --results shared");
+    let modes_in_shared = shell.ok("find shared -name .catalog -prune -o -type f -printf '%m\\n' | sort -u");
+    assert_eq!(modes_in_shared, "640\n");
+}
