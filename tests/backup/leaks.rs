@@ -6,7 +6,11 @@ use support::shell::Shell;
 use crate::notify::Monitor;
 
 /// Each line of a script gets a password of its own in place of `@`, so that no spelling hides behind another.
-const SPELLINGS: [&str; 15] = [
+const SPELLINGS: [&str; 19] = [
+    "PASSPHRASE='correct @ battery'; true --passphrase \"$PASSPHRASE\"",
+    "true '--password=two @'",
+    "true; echo @ | true --passphrase-fd 0",
+    "P=@; true mysqldump -u root -p$P",
     "PGPASSWORD=@ true",
     "export MYSQL_PWD=@",
     "DB_PASS='@'; true \"$DB_PASS\"",
@@ -50,8 +54,7 @@ fn a_password_appears_in_no_output() {
             let (_, status, _) = shell.run("veritar status b");
             let (_, ping, _) = monitor.requests(2 * runs).pop().unwrap();
             assert!(ping.contains("exit code 1") && !ping.contains("no route"), "{ping}");
-            // The terminal shows each line when it is written, which is before the assignment that gives it away.
-            let log = if line.contains("$(") { String::new() } else { log };
+
             for text in [out, log, stored, status, ping] {
                 assert!(!text.contains("Tr0ub4dor"), "{interpreter}: {line}\n{text}");
             }

@@ -65,6 +65,15 @@ fn each_meaning_of_an_ambiguous_checksum_is_tried() {
         assert_eq!(exit(&shell, &format!("{ROT}; {VERIFY} a.tar")), after_damage, "{list}");
     }
 
+    for name in ["a.tar.b2", "a.tar.b2sum", "a.tar.blake2b", "B2SUMS", "BLAKE2SUMS"] {
+        let shell = Shell::new(&format!("{SITE}; b2sum --tag a.tar > {name}"));
+        assert_eq!(
+            [exit(&shell, &format!("{VERIFY} .")), exit(&shell, &format!("{ROT}; {VERIFY} a.tar"))],
+            [0, 1],
+            "{name}"
+        );
+    }
+
     let shell = Shell::new(&format!("{SITE}; md5sum a.tar > a.tar.gz.md5; gzip -k a.tar"));
     shell.ok(&format!("{VERIFY} a.tar.gz --fail-on warning"));
     assert_eq!(exit(&shell, &format!("{ROT}; gzip -f a.tar; {VERIFY} a.tar.gz")), 3);
@@ -165,6 +174,8 @@ fn a_listing_that_lacks_lines_proves_no_absence() {
         assert_eq!(exit(&shell, "veritar find file5 saved"), 3, "{partial}");
         assert_eq!(exit(&shell, "veritar diff saved saved"), 3, "{partial}");
     }
+
+    assert_eq!(exit(&shell, "cat whole whole > saved; veritar diff saved a.tar"), 3);
 
     shell.ok("mkdir b; cp a.tar b/a-2026-01-01.tar; seq 9 > site/new; tar -cf b/a-2026-01-02.tar site");
     shell.ok("veritar list b --format jsonl > all; grep 2026-01-01.tar all > first");

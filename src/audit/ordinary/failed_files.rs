@@ -17,8 +17,10 @@ use crate::observations::SkippedFile;
 use crate::receipts::in_series;
 
 /// The suffixes of logs, listings, checksums, signatures and other files that only describe an archive.
-const DESCRIBING_SUFFIXES: [&str; 26] = [
+const DESCRIBING_SUFFIXES: [&str; 28] = [
     "asc",
+    "b2",
+    "b2sum",
     "b3",
     "err",
     "hold",

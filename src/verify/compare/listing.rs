@@ -56,6 +56,8 @@ pub struct ListedArchive {
     /// The number of lines that have marks, and the number that the last of them states.
     marked_lines: u64,
     stated_lines: u64,
+    /// The number of lines that end the list of an archive.
+    ends: u64,
 }
 
 impl ListedArchive {
@@ -65,6 +67,7 @@ impl ListedArchive {
         self.is_nested |= line.is_nested;
         self.is_filtered |= line.is_filtered;
         self.marked_lines += line.marked_lines;
+        self.ends += line.ends;
         self.stated_lines = self.stated_lines.saturating_add(line.stated_lines);
     }
 
@@ -72,6 +75,8 @@ impl ListedArchive {
     pub fn gap(&self) -> Option<&'static str> {
         if self.is_filtered {
             Some("was written with --only")
+        } else if self.ends > 1 {
+            Some("consists of several listings")
         } else if self.marked_lines != self.stated_lines {
             Some("is truncated, or lines were removed from it")
         } else {
@@ -253,6 +258,7 @@ fn read_member(
         is_filtered: member.filtered == Some(true),
         marked_lines: member.filtered.is_some().into(),
         stated_lines: member.archive_members.unwrap_or_default(),
+        ends: member.archive_members.is_some().into(),
     };
     let may_end_listing = member.ends_listing || member.filtered.is_none();
     receive(ListedOrigin { source: member.source.as_deref(), archive, may_end_listing }, &entry, digests)

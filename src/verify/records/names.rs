@@ -32,7 +32,9 @@ pub(super) const SUFFIXES: [(&str, RecordKind); 4] = [
 pub(super) const DIRECTORY_CHECKSUMS: &str = "SHA256SUMS";
 
 /// The algorithms that occur in the names of checksum files.
-const ALGORITHMS: [&str; 8] = ["sha256", "sha512", "sha384", "sha224", "sha1", "sha", "md5", "hash"];
+const ALGORITHMS: [&str; 13] = [
+    "sha256", "sha512", "sha384", "sha224", "sha1", "sha", "sha3", "sha3-512", "md5", "b2", "blake2", "blake2b", "hash",
+];
 
 /// The names of checksum lists that do not mention an algorithm.
 const LISTS: [&str; 8] = ["checksum", "checksums", "hashes", "filehash", "filehashes", "sums", "shasums", "shasums256"];

@@ -55,7 +55,10 @@ fn write_extracted(
         return Ok(());
     }
 
-    let (colour, word) = if is_complete { (AnsiColor::Green, "EXTRACTED") } else { (AnsiColor::Yellow, "SALVAGED") };
+    let colour = if is_complete { AnsiColor::Green } else { AnsiColor::Yellow };
+    let is_only_doubted =
+        finished.repair.is_none() && extraction.outcome.verdict == veritar_verify::Verdict::Inconclusive;
+    let word = if is_complete || is_only_doubted { "EXTRACTED" } else { "SALVAGED" };
     let mut headline = summary(counts);
     match with_severity(Severity::Warning).count() {
         0 => {}

@@ -35,8 +35,39 @@ pub fn mask_output(line: &[u8], passwords: &mut Vec<Secret>) -> Vec<u8> {
         places.push(place);
     }
 
+    if is_trace {
+        places.extend(unquoted_values(command, &plain_words, &places, passwords));
+    }
+
     let masks = places.into_iter().map(|place| (place, REDACTED.to_owned())).collect();
     [prompt, &replaced(command, masks)].concat()
+}
+
+/// Returns the part of a traced `command` that may be a password, although no name or option says so. `places` are the
+/// passwords that have been recognised.
+fn unquoted_values(
+    command: &[u8],
+    words: &[Word],
+    places: &[Range<usize>],
+    passwords: &mut Vec<Secret>,
+) -> Option<Range<usize>> {
+    let first = words.first()?;
+    // The trace does not show where the output of `echo` goes, or what a variable is used for.
+    let start = if first.bytes == b"echo" || first.bytes == b"printf" {
+        words.get(1)?.span.start
+    } else if let Some(start) = places.iter().map(|place| place.start).min() {
+        // dash does not show where a password with spaces ends.
+        passwords.push(Secret::new(command[start..].to_vec()));
+        start
+    } else if let Some(start) = memchr::memmem::find(command, REDACTED.as_bytes()) {
+        start
+    } else {
+        let name = first.bytes.iter().take_while(|byte| byte.is_ascii_alphanumeric() || **byte == b'_').count();
+        let is_assignment = name > 0 && first.bytes.get(name) == Some(&b'=');
+        let is_alone = words.len() == 1 || command.ends_with(b"'");
+        (is_assignment && is_alone).then_some(first.span.start + name + 1)?
+    };
+    (start < command.len()).then_some(start..command.len())
 }
 
 fn has_mask(text: &[u8], place: &Range<usize>) -> bool {
