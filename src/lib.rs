@@ -16,19 +16,35 @@
 //! Opening a regular file installs a process-wide handler for SIGBUS, see [`Archive::at`]. To cancel an extraction,
 //! set [`ExtractOptions::stop`] from another thread.
 //!
-//! # Example
+//! # Check a backup while it is written
+//!
+//! [`Archive`] says what to read, the options say how to judge it, and [`Outcome`] has all that was found. Here a rule
+//! file is applied to the stream of a producer, as that writes it:
 //!
 //! ```
-//! use veritar::{KnownSecrets, Verdict, VerifyOptions};
+//! use std::sync::Arc;
+//! use std::{fs, io, thread};
 //!
-//! let outcome = veritar::verify("corpus/good/shop.sql.gz", &VerifyOptions::default(), &mut KnownSecrets::default())?;
+//! use veritar::{Archive, KnownSecrets, Limits, RuleSelection, Verdict, VerifyOptions};
+//!
+//! let text = "product = 'ucp'\n[[entry]]\npath = './ucp-controller-server-certs/ca.pem'";
+//! let rules = veritar::parse_rules("site.toml", text, &Limits::default())?;
+//! let options = VerifyOptions { rules: vec![Arc::new(rules)], selection: RuleSelection::Named, ..Default::default() };
+//!
+//! // The reader can also be the standard output of a backup program.
+//! let (reader, mut writer) = io::pipe()?;
+//! thread::spawn(move || io::copy(&mut fs::File::open("corpus/good/ucp-mke-3.4.5.tar")?, &mut writer));
+//!
+//! let outcome = veritar::verify(Archive::from_reader("ucp.tar", reader), &options, &mut KnownSecrets::default())?;
 //! assert_eq!(outcome.verdict, Verdict::Pass);
-//! # Ok::<(), veritar::Error>(())
+//! # Ok::<(), Box<dyn std::error::Error>>(())
 //! ```
 //!
-//! Like the command, [`verify()`] also reads the sidecar files of an archive, and accepts a backup that is a directory.
-//! Put passphrases into [`KnownSecrets`]. An ordinary tar, which no rules match, only passes with
-//! [`VerifyOptions::allow_unknown`]. The directory `examples` has three complete programs.
+//! `examples/check_stream.rs` does this for a program, stores its output, and only keeps a backup that passes.
+//!
+//! Given a path, [`verify()`] reads the sidecar files of the archive too, and accepts a backup that is a directory. Put
+//! passphrases into [`KnownSecrets`]. An ordinary tar, which no rules match, only passes with
+//! [`VerifyOptions::allow_unknown`].
 //!
 //! The library emits debug events through the crate `tracing`. Their targets begin with `veritar`, and they contain no
 //! secrets. That does not hold for the events of its dependencies.
@@ -69,41 +85,30 @@ pub use veritar_audit::library::{Audit, AuditOptions, AuditSubject, ClusterPart,
 pub use veritar_core::code::{Code, OnError, Severity};
 #[doc(inline)]
 pub use veritar_core::{
-    Attribute, Depth, Entry, EntryKind, ExpectedEncryption, Finding, FindingKind, KnownSecrets, Limits, Location,
-    Secret, SecretProvider, Timestamp, UnknownLimit, normalized,
+    Attribute, Depth, Entry, EntryKind, ExpectedEncryption, Finding, FindingCounts, FindingKind, KnownSecrets, Limits,
+    Location, OpensslOptions, Policy, Remedy, Secret, SecretProvider, Subject, Timestamp, UnknownLimit, normalized,
 };
 #[doc(inline)]
 pub use veritar_envelope::{Format, Integrity, LayerReport, TrustPolicy};
 #[doc(inline)]
-pub use veritar_history::document::RegistryBlobs;
+pub use veritar_history::document::{Database, RegistryBlobs};
 #[doc(inline)]
 pub use veritar_io::{Chunk, Object, ObjectInfo, ObjectLock, ObjectLockMode, ObjectUrl, Source, Upload};
 #[doc(inline)]
 pub use veritar_report::{Report, verify_with_report};
 #[doc(inline)]
 pub use veritar_rule::{
-    AppliedRuleSet, Coverage, CoverageStatus, RuleErrors, RuleProblem, RuleSelection, RuleSet, parse_rules,
+    AppliedRuleSet, Coverage, CoverageStatus, RequiredPattern, RuleErrors, RuleProblem, RuleSelection, RuleSet,
+    parse_rules,
 };
 #[doc(inline)]
 pub use veritar_verify::{
-    Archive, BackupManifest, Comparison, ContentCounts, Damaged, Digests, Error, ExtractError, ExtractOptions,
-    Extraction, FolderChecksums, HashAlgorithms, HashingPanicked, InvalidPattern, Layer, Member, MemberCounts,
-    MemberDigest, Outcome, PathFilter, Progress, ReadOptions, ReadOutcome, Record, SecretMember, Secrets, Settled,
-    SeverityLocked, SeverityOverrides, Unsettled, Verdict, VerifyOptions, extract, member_digests, read_members,
-    verify, verify_with_digests, walk,
+    Archive, BackupManifest, Comparison, ContentCounts, Damaged, Digests, Error, Exclusions, ExtractError,
+    ExtractOptions, Extraction, FolderChecksums, HashAlgorithms, HashingPanicked, InvalidPattern, Layer, Member,
+    MemberCounts, MemberDigest, Outcome, PathFilter, Progress, ReadOptions, ReadOutcome, Record, SecretMember, Secrets,
+    Settled, SeverityLocked, SeverityOverrides, Unsettled, Verdict, VerifyOptions, extract, member_digests,
+    read_members, verify, verify_with_digests, walk,
 };
 
 #[doc(inline)]
 pub use self::tar::ByteCounts as ByteTotals;
-
-/// Exists only because a released example used this path.
-#[doc(hidden)]
-pub mod limits {
-    pub use veritar_core::Limits;
-}
-
-/// Exists only because a released example used this path.
-#[doc(hidden)]
-pub mod text {
-    pub use veritar_core::escaped;
-}

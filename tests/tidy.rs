@@ -84,7 +84,7 @@ const RESTRICTED: &[(&str, &[&str])] = &[
             "io/store/",
             "verify/records/",
             "verify/search/",
-            "verify/directory.rs",
+            "verify/read/directory.rs",
             "verify/extract/salvage.rs",
             "backup/publish",
             "backup/series.rs",
@@ -111,7 +111,7 @@ const RESTRICTED: &[(&str, &[&str])] = &[
             "io/store/",
             "verify/records/",
             "verify/search/",
-            "verify/directory.rs",
+            "verify/read/directory.rs",
             "verify/extract/salvage.rs",
             "backup/command/",
             "backup/publish",
@@ -134,7 +134,7 @@ const RESTRICTED: &[(&str, &[&str])] = &[
             "io/store/",
             "verify/records/",
             "verify/search/",
-            "verify/directory.rs",
+            "verify/read/directory.rs",
             "cli/commands/backup/notify.rs",
             "backup/publish",
             "io/process",
@@ -190,7 +190,7 @@ const RESTRICTED: &[(&str, &[&str])] = &[
             "backup/ucp_api/history.rs",
             "backup/swarm",
             "cli/commands/restore/plan.rs",
-            "audit/ordinary/contents.rs",
+            "audit/series/contents.rs",
             "audit/render/series_json.rs",
             "audit/render/json.rs",
             "audit/results/",
@@ -199,6 +199,21 @@ const RESTRICTED: &[(&str, &[&str])] = &[
     ),
     ("#[allow(", &[]),
 ];
+
+/// A name in a string compiles even if nothing writes it any more.
+#[test]
+fn facts_and_products_are_looked_up_by_constants() {
+    let by_literal = regex::Regex::new(
+        r#"\b(captured|recorded|fact|facts\.get|facts\.contains_key|captures\.get)\("|\b(product(\(\))?|(rules|set)\.id) [!=]= ""#,
+    )
+    .unwrap();
+    assert!(by_literal.is_match(r#"rules.product == "ucp""#) && by_literal.is_match(r#"receipt.fact("host")"#));
+    for file in source_files().iter().filter(|file| !file.name.ends_with("tests.rs")) {
+        for (number, line) in file.code() {
+            assert!(!by_literal.is_match(line), "{}:{number} needs a constant from core/known.rs", file.name);
+        }
+    }
+}
 
 #[test]
 fn files_environment_and_output_are_used_only_where_allowed() {

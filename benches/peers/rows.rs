@@ -230,8 +230,17 @@ pub(crate) fn veritar<'a>(store: &'a Store, work: &[&str], input: Input) -> Job<
 fn back_up(store: &Store, sealed: Sealed) -> Job<'_> {
     let seal: &[&str] =
         if sealed == Sealed::Yes { &["--passphrase-file", PASSPHRASE_FILE] } else { &["--unencrypted"] };
-    let what =
-        ["backup", "images", "--directory", Input::Storage.file(), "--to", TARGET, "--name", "veritar", "--quiet"];
+    let what = [
+        "backup",
+        "images",
+        "--directory",
+        Input::Storage.file(),
+        "--to",
+        TARGET,
+        "--archive-name",
+        "veritar",
+        "--quiet",
+    ];
     Job::new(store).into_folder(TARGET).pipe(&[&[env!("CARGO_BIN_EXE_veritar")], &what[..], seal].concat())
 }
 

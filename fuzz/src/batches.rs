@@ -13,7 +13,7 @@ use sha2::{Digest as _, Sha256};
 use veritar_core::{KnownSecrets, hex};
 use veritar_io::{MemorySource, Source};
 use veritar_testkit::tarball::Tarball;
-use veritar_verify::{Archive, HashAlgorithms, SurveyRequest, Verification, VerifyOptions, verify_with_facts};
+use veritar_verify::{Archive, HashAlgorithms, Outcome, SurveyRequest, VerifyOptions, verify};
 
 use crate::pieces::{Random, pieces};
 use crate::seeds::Seeds;
@@ -60,7 +60,7 @@ pub(crate) fn seeds() -> Seeds {
     seeds
 }
 
-fn verification(source: Box<dyn Source>, choices: [u8; OPTION_BYTES], threads: usize, streams: bool) -> Verification {
+fn verification(source: Box<dyn Source>, choices: [u8; OPTION_BYTES], threads: usize, streams: bool) -> Outcome {
     let [flags, limit, value, _] = choices;
     let mut options = VerifyOptions::default();
     (options.read.threads, options.read.now) = (threads, None);
@@ -82,7 +82,7 @@ fn verification(source: Box<dyn Source>, choices: [u8; OPTION_BYTES], threads: u
     }
     let survey = SurveyRequest { streams_all_members: streams, ..SurveyRequest::default() };
     let archive = Archive::from_source("input.tar", source);
-    verify_with_facts(archive, survey.into(), &options, &mut KnownSecrets::default()).expect("memory can be read")
+    verify(archive.collecting(survey), &options, &mut KnownSecrets::default()).expect("memory can be read")
 }
 
 #[derive(Default)]

@@ -8,8 +8,8 @@ use serde::{Deserialize, Serialize};
 use serde_json::Value;
 use veritar_history::document::{
     Acceptance, ArchiveRecord, Receipt, ReceiptSummary, RehearsalReport, Report, SeriesDecisions, parse_json,
-    reported_archives,
 };
+use veritar_history::reported_archives;
 use veritar_report::is_report;
 use veritar_verify::{ContentSummary, Record};
 

@@ -2,7 +2,7 @@
 
 use bytes::Bytes;
 use veritar_core::{Budget, Depth, KnownSecrets, Secret};
-use veritar_envelope::{Format, Integrity, LayerReport, OpenedLayer, TrustPolicy, open_layer};
+use veritar_envelope::{Format, Integrity, LayerOptions, LayerReport, OpenedLayer, open_layer};
 use veritar_io::Source;
 
 use crate::gzip::drain;
@@ -34,18 +34,13 @@ fn read(source: Box<dyn Source>) -> (Vec<u8>, Vec<LayerReport>) {
     // A budget that is used up leaves only the fast key derivations.
     let budget = Budget::new(&limits()).open_inner().expect("the budget is new");
     budget.add_failed_derivations(u32::MAX.into());
-    let limits = limits().with_budget(budget).with_openssl_options("-aes-128-ctr".parse().ok());
+    let options = LayerOptions {
+        openssl_enc: "-aes-128-ctr".parse().ok(),
+        ..LayerOptions::within(&limits().with_budget(budget))
+    };
 
     let mut secrets = KnownSecrets { passphrases: vec![Secret::new(b"example".to_vec())], ..KnownSecrets::default() };
-    let opened = open_layer(
-        Format::OpenSsl,
-        Box::new(source),
-        Depth::default(),
-        &limits,
-        &TrustPolicy::default(),
-        &mut secrets,
-        1,
-    );
+    let opened = open_layer(Format::OpenSsl, Box::new(source), Depth::default(), &options, &mut secrets);
     match opened.expect("memory can be read") {
         OpenedLayer::Readable(layer) => drain(layer),
         OpenedLayer::Unreadable(reports) => (Vec::new(), reports),

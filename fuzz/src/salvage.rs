@@ -47,6 +47,7 @@ pub(crate) fn salvage_context<'a>(
     secrets: &'a mut KnownSecrets,
 ) -> SalvageContext<'a> {
     SalvageContext {
+        openssl_enc: None,
         effort: Effort::new(file.len(), limits),
         limits: limits.clone(),
         trust,

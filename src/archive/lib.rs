@@ -2,7 +2,7 @@
 //!
 //! This crate is internal and may change in any release. The stable interface is the crate `veritar`.
 //!
-//! - The module [`tar`] parses tar without any input or output, and writes headers. It is part of the released library.
+//! - The module [`tar`] parses tar without any input or output, and writes headers. The library exports it.
 //! - [`walk_tar`], [`walk_cpio`] and [`walk_zip`] read an archive from a source, pass each member to a [`Sink`], and
 //!   return a [`WalkSummary`]. Every command reads archives through these loops, and [`walk_tar`] is the hot path of
 //!   the program.

@@ -3,10 +3,8 @@
 //! An *event* is named by its finding code, and by its subject if one backup can have several. Lost items have their
 //! own names, which the baseline matches.
 
-use std::ops::Range;
-
 use jiff::Timestamp;
-use veritar_core::Finding;
+use veritar_core::{Finding, Remedy};
 use veritar_history::cluster::AuditedArchive as _;
 use veritar_history::document::ArchiveRecord;
 use veritar_history::{AcceptedLoss, ItemChoices};
@@ -48,32 +46,31 @@ impl<'a> Acceptances<'a> {
         accepted.is_some_and(|accepted| last_without().is_none_or(|time| time.as_second() < accepted))
     }
 
-    pub(crate) fn option(&self, event: &str, time: Option<Timestamp>) -> String {
-        AcceptedLoss::exact(event, time.unwrap_or_default(), self.series).option()
+    fn remedy(&self, event: &str, time: Option<Timestamp>) -> Remedy {
+        AcceptedLoss::exact(event, time.unwrap_or_default(), self.series).remedy()
+    }
+
+    /// Offers to accept `event` in place of a remedy that would weaken a check for every series of the audit.
+    pub(crate) fn narrow_remedy(&self, finding: Finding, event: &str, time: Option<Timestamp>) -> Finding {
+        if finding.remedy.is_none() {
+            return finding;
+        }
+        let remedy = self.remedy(event, time);
+        let fix = finding.fix_with_remedy_as(&format!("`{}`", remedy.option().replace('`', "?")));
+        finding.with_fix(fix).with_remedy(Some(remedy))
     }
 
     /// Ends the advice of `finding` with "If `condition`, add" and the option.
     pub(crate) fn offer(&self, finding: Finding, condition: &str, event: &str, time: Option<Timestamp>) -> Finding {
-        let fix = format!("{} If {condition}, add `{}`.", finding.fix(), self.option(event, time));
-        Finding { fix: Some(fix), ..finding }
+        let remedy = self.remedy(event, time);
+        let fix = format!("{} If {condition}, add `{}`.", finding.fix(), remedy.option());
+        finding.with_fix(fix).with_remedy(Some(remedy))
     }
 }
 
-/// Finds the option in the advice about an archive that would weaken a check for every series of an audit.
-pub(crate) fn broad_option(advice: &str) -> Option<Range<usize>> {
-    let starts = ["`--skip-content ", "`--severity "].into_iter().filter_map(|option| advice.find(option));
-    let mut options = starts.filter_map(|quote| Some(quote + 1..quote + 1 + advice.get(quote + 1..)?.find('`')?));
-    options.find(|option| !advice[option.clone()].ends_with("=error"))
-}
-
-/// Lets the advice of `finding` lower a severity only in the table of its series. Returns whether it has changed.
-pub(crate) fn confine_to_table(finding: &mut Finding) -> bool {
-    let mut advice = finding.fix().to_owned();
-    let Some(option) = broad_option(&advice) else { return false };
-    let setting = advice[option.clone()].strip_prefix("--severity ").and_then(|setting| setting.split_once('='));
-    let Some((code, severity)) = setting else { return false };
-    let key = format!("severity.\"{code}\" = \"{severity}\"` in the table of the series");
-    advice.replace_range(option.start..=option.end, &key);
-    finding.fix = Some(advice);
-    true
+/// Returns the advice of `finding` with a severity for the table of its series, if it offers one for all series.
+pub(crate) fn advice_for_table(finding: &Finding) -> Option<String> {
+    let Some(Remedy::Severity(code, severity)) = finding.remedy else { return None };
+    let key = format!("`severity.\"{}\" = \"{}\"` in the table of the series", code.id, severity.as_str());
+    Some(finding.fix_with_remedy_as(&key)).filter(|advice| advice != finding.fix())
 }

@@ -11,8 +11,8 @@ use crate::cluster::{BackupSet, Cluster, check_clusters, clusters};
 use crate::details::Details;
 use crate::observations::Observations;
 use crate::options::AuditOptions;
-use crate::ordinary::{AllSeries, SeriesAudit};
 use crate::readiness::Readiness;
+use crate::series::{AllSeries, SeriesAudit};
 
 /// The result of an audit.
 #[derive(Debug)]

@@ -21,13 +21,13 @@ use crate::error::AuditError;
 use crate::members::{AuditDetails, HeldLists};
 use crate::observations::{Observations, SkippedFile};
 use crate::options::AuditOptions;
-use crate::ordinary::{AllSeries, ChainSearch, NewestChain, Series, dispensable_records, may_be_backup};
 use crate::packed::{PackedRecord, PackedRecords, summarize};
 use crate::policy::{prepared, raise_severities, with_vendor_check};
 use crate::receipts::{add_receipts, ended_and_deleted, ended_and_rejected, without_rejected, without_unrestorable};
 use crate::record::{add_times, is_other_file};
 use crate::rehearsals::Rehearsals;
 use crate::results::{GoneBackups, Results};
+use crate::series::{AllSeries, ChainSearch, NewestChain, Series, dispensable_records, may_be_backup};
 
 /// The backups at the paths that the user has named.
 pub struct BackupCollection<'a> {

@@ -11,13 +11,13 @@ use veritar_history::document::ArchiveRecord;
 use veritar_history::{AgeLimit, BackupTime, CLOCK_TOLERANCE, Grouping, ItemChoices, SeriesTable, TimeSource, date_in};
 use veritar_io::ArchivePath;
 use veritar_report::{ArchiveReport, archive_record};
-use veritar_verify::{Outcome, Verification, VerifyOptions};
+use veritar_verify::{Outcome, VerifyOptions};
 
 use crate::assessment::{Audit, audit};
 use crate::options::AuditOptions;
-use crate::ordinary::overlap;
 use crate::receipts::{self, SeriesMember, add_receipts};
 use crate::record::DATED_BY_CONTENT;
+use crate::series::overlap;
 
 /// Checks the newest backups against the limits and tables of the user.
 #[derive(Debug)]
@@ -66,7 +66,7 @@ impl SeriesExpectations {
     }
 
     /// Adds the findings about one archive. Returns its age in seconds if it is the newest and recent enough.
-    pub fn check(&mut self, path: &ArchivePath, options: &VerifyOptions, verified: &mut Verification) -> Option<i64> {
+    pub fn check(&mut self, path: &ArchivePath, options: &VerifyOptions, verified: &mut Outcome) -> Option<i64> {
         let missing = self.findings_of_series(path, options, verified);
         let tables = self.grouping.tables.all_of(&path.name());
         if let Some(finding) = overlap(&tables, &path.name()) {
@@ -89,7 +89,7 @@ impl SeriesExpectations {
         &mut self,
         path: &ArchivePath,
         options: &VerifyOptions,
-        verified: &mut Verification,
+        verified: &mut Outcome,
     ) -> Vec<Finding> {
         let Some(earlier) = self.records.get_mut(self.superseded.get(path).unwrap_or(path)) else { return Vec::new() };
         earlier.push(record_of(verified));
@@ -174,12 +174,7 @@ impl SeriesExpectations {
 }
 
 /// Applies `require` in the table of an archive that the user has named, unless the archive is an increment.
-pub fn check_named_archive(
-    path: &ArchivePath,
-    grouping: &Grouping,
-    options: &VerifyOptions,
-    verified: &mut Verification,
-) {
+pub fn check_named_archive(path: &ArchivePath, grouping: &Grouping, options: &VerifyOptions, verified: &mut Outcome) {
     let Some(table) = grouping.tables.of(&path.name()).filter(|table| !table.required.is_empty()) else { return };
     let options = &VerifyOptions { severities: options.severities.with(&table.severities), ..options.clone() };
     let audit = audit_records(vec![record_of(verified)], grouping, options, ItemChoices::default());
@@ -188,7 +183,7 @@ pub fn check_named_archive(
     }
 }
 
-fn record_of(verified: &Verification) -> ArchiveRecord {
+fn record_of(verified: &Outcome) -> ArchiveRecord {
     let mut without_census = Box::new(verified.clone());
     without_census.facts.census = None;
     let mut record = archive_record(&ArchiveReport::Outcome(without_census), None);

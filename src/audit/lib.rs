@@ -18,10 +18,11 @@
 //! | module | main items | job |
 //! |---|---|---|
 //! | `collection` | [`BackupCollection`] | Gathers the records, receipts and history of the backups in directories. |
+//! | `reading` | [`Batch`], [`AuditRun`] | Verifies many archives, for the library and for the commands. |
 //! | `cluster` | [`BackupSet`] | Checks that the series of a cluster's parts fit together. |
-//! | `ordinary` | [`SeriesAudit`], [`Series`] | Checks each series, including those of clusters. |
+//! | `series` | [`SeriesAudit`], [`Series`] | Checks each series, including those of clusters. |
 //! | `results` | [`Results`], [`Catalog`] | Stores verdicts, the history of each path, and the members of archives. |
-//! | [`library`] | [`library::audit`] | Is the released interface. |
+//! | [`library`] | [`library::audit`] | Is the interface for programs. |
 //! | `render` | [`write_audit`], [`audit_document`] | Writes an audit as text and as JSON. |
 //!
 //! # Example
@@ -32,11 +33,11 @@
 //! use veritar_audit::{AuditOptions, PartKind, Readiness, audit};
 //! use veritar_core::KnownSecrets;
 //! use veritar_report::{ArchiveReport, archive_record};
-//! use veritar_verify::{Request, VerifyOptions, verify_with_facts};
+//! use veritar_verify::{VerifyOptions, verify};
 //! # std::env::set_current_dir("../..")?;
 //!
 //! let path = "corpus/good/ucp-mke-3.4.5.tar";
-//! let outcome = verify_with_facts(path, Request::default(), &VerifyOptions::default(), &mut KnownSecrets::default())?;
+//! let outcome = verify(path, &VerifyOptions::default(), &mut KnownSecrets::default())?;
 //! let record = archive_record(&ArchiveReport::Outcome(Box::new(outcome)), None);
 //!
 //! let mut options = AuditOptions::at(jiff::Timestamp::now());
@@ -48,7 +49,7 @@
 //! # Design
 //!
 //! - A series is only ready with evidence that its newest backup is intact, recent and of the usual size
-//!   (`ordinary/checks`). It never stands in for a cluster that an option, a receipt or a file name announces.
+//!   (`series/checks`). It never stands in for a cluster that an option, a receipt or a file name announces.
 //! - Archives are verified in the same way for clusters and series, because nobody knows in advance what a directory
 //!   holds. An archive that lacks only rules is therefore inconclusive in its record, and the audit accepts it later.
 //! - Several runs can share an audit without talking to each other. A run writes a file to a shared directory before it
@@ -71,9 +72,10 @@ mod members;
 mod observations;
 mod older;
 mod options;
-mod ordinary;
+mod series;
 mod packed;
 mod part;
+mod reading;
 mod receipts;
 mod policy;
 mod record;
@@ -85,7 +87,6 @@ mod render;
 mod required;
 mod results;
 mod stated_checks;
-mod verification;
 
 pub use alarms::{CompanionDumps, is_alarming};
 pub use assessment::{Audit, audit};
@@ -95,11 +96,13 @@ pub use error::AuditError;
 pub use expectations::{SeriesExpectations, check_named_archive};
 pub use members::HeldLists;
 pub use options::{AuditOptions, SeriesOptions, options_to_repeat};
-pub use ordinary::{Draft, NewestChain, Series, SeriesAudit, include_failed_backups};
 pub use packed::{PackedRecord, PackedRecords, summarize};
 pub use part::is_named_like_cluster_backup;
 pub use policy::add_finding;
 pub use readiness::Readiness;
+pub use reading::{
+    AuditAttempt, AuditRun, Batch, BatchProgress, Supervisor, Verified, for_each_archive, may_change_on_retry,
+};
 pub use receipts::{SeriesMember, in_series, read_receipts};
 pub use record::is_other_file;
 pub use rehearsals::{Rehearsals, history_error, read_rehearsals};
@@ -108,7 +111,7 @@ pub use render::{
     write_audited_archives, write_restore_losses, write_restore_step,
 };
 pub use results::{Catalog, CatalogEntry, JOB_FILES, OverviewSettings, Partition, ReadSettings, Results, Role, Start};
+pub use series::{Draft, NewestChain, Series, SeriesAudit, include_failed_backups};
 pub use stated_checks::StatedChecks;
-pub use verification::{may_change_on_retry, record_attempt, survey_for_steps};
 pub use veritar_history::cluster::{AuditedArchive, PartKind};
 pub use veritar_steps::{ClusterRestore, DtrPorts, RestoreTarget, Step, UserOptions, flaws, severity_options};

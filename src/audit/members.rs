@@ -14,8 +14,8 @@ use veritar_io::{ArchivePath, Spool, SpooledPiece};
 use veritar_verify::{ListTarget, ListedFile, PendingList, StoredList, StoredMember};
 
 use crate::details::{Details, NoMemberList, ReceiveFile};
-use crate::ordinary::COMPARED_BACKUPS;
 use crate::packed::PackedRecords;
+use crate::series::COMPARED_BACKUPS;
 
 /// All lists take at most this much. That is enough for about twelve million members.
 const MAX_HELD_BYTES: usize = 512 << 20;
@@ -24,7 +24,7 @@ const MAX_HELD_BYTES: usize = 512 << 20;
 const MAX_MEMORY_BYTES: usize = 128 << 20;
 
 /// The lists of the archives whose members an audit without stored results compares.
-#[derive(Default)]
+#[derive(Clone, Default)]
 pub struct HeldLists(BTreeMap<String, HeldList>);
 
 #[derive(Debug, Clone)]

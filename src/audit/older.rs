@@ -23,7 +23,7 @@ pub(crate) fn decay_warning(record: &ArchiveRecord, reason: &str) -> Finding {
     };
     let mut warning = Finding::new(&code::AUDIT_OLDER_DAMAGED, Location::whole(), message);
     warning.fix = record.problems().next().map(|problem| problem.help.to_string());
-    warning.with_severity(Severity::Warning)
+    warning.with_severity(Severity::Warning).about(veritar_core::Subject::Archive(record.source.clone()))
 }
 
 /// Returns the warning about a second file of the newest run.

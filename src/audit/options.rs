@@ -109,7 +109,7 @@ impl AuditOptions {
 pub fn options_to_repeat(verifying: &VerifyOptions) -> UserOptions {
     let codes = verifying.severities.settings().iter().map(|(code, _)| *code);
     UserOptions {
-        opening: Opening { openssl: verifying.read.limits.openssl_options(), ..Opening::default() },
+        opening: Opening { openssl: verifying.read.openssl_enc, ..Opening::default() },
         lowered: codes.filter(|code| verifying.severities.get(code) < Some(Severity::Error)).collect(),
         ..UserOptions::default()
     }

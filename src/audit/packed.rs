@@ -21,9 +21,9 @@ use veritar_history::{Census, Essentials, Facts, RequiredFiles, Sample};
 use veritar_io::{Spool, SpooledPiece};
 
 use crate::assessment::Audit;
-use crate::ordinary::Series;
 use crate::readiness::MAX_REPEATED;
 use crate::record::{has_verified_layer, without_secret_names};
+use crate::series::Series;
 
 /// The maximum number of blobs in a compressed record. Longer lists are stored uncompressed, because they do not
 /// compress and the summary needs them anyway.
@@ -256,7 +256,7 @@ pub fn summarize(mut record: ArchiveRecord) -> ArchiveRecord {
             }
         }
     }
-    let facts = Some(Facts { packaging: Some(record.packaging().into_owned()), ..record.facts().into_owned() });
+    let facts = Some(Facts { packaging: Some(record.packaging().clone()), ..record.facts().clone() });
     let mut findings = take_essential_findings(&mut record);
     findings.shrink_to_fit();
     let without_texts = |Rule { id, product, captures, .. }| Rule { id, product, captures, ..Rule::default() };

@@ -3,9 +3,10 @@
 //! Only the [condition](ArchiveRecord::condition) of an archive decides whether it is compared with others. Errors from
 //! policy rank the candidates for a restore. Age and `--fail-on` only count for the verdict.
 
+use veritar_core::Policy;
 use veritar_core::code::{self, OnError, Severity};
 use veritar_core::{Finding, Location, escaped_short, human_duration};
-use veritar_history::document::{self, ArchiveRecord, Overall, Policy};
+use veritar_history::document::{self, ArchiveRecord, Overall};
 use veritar_verify::SeverityOverrides;
 
 use crate::options::AuditOptions;
@@ -104,7 +105,7 @@ pub(crate) fn problems_of_chain<'a>(chain: &[&'a ArchiveRecord]) -> Vec<(&'a Arc
             }
             // The audit checks the chain itself.
             None if finding.code == code::TAR_INCREMENTAL.id => false,
-            Some(Policy::Demand) | None => is_newest || finding.code != code::RULE_TOO_OLD.id,
+            _ => is_newest || finding.code != code::RULE_TOO_OLD.id,
         };
         problems.extend(record.problems().filter(applies).map(|finding| (record, finding)));
     }

@@ -30,18 +30,17 @@ pub(crate) fn is_repeated(finding: &document::Finding, earlier: usize, codes: &m
     earlier < MAX_REPEATED || (is_new_code && is_alarming && finding.severity == Severity::Warning)
 }
 
-/// Converts a finding about an archive into a finding of the audit, whose message begins with `subject`.
-pub(crate) fn repeated(finding: &document::Finding, subject: &str) -> Finding {
+/// Converts a finding about the archive of `record` into a finding of the audit, whose message begins with `name`.
+pub(crate) fn repeated(finding: &document::Finding, record: &document::ArchiveRecord, name: &str) -> Finding {
     let code = finding.known_code();
-    // The rest of this message names the product, which the subject already does.
-    let message = match finding.message.split_once("; ") {
-        Some((problem, _)) if *code == code::RULE_NOT_ENCRYPTED => problem.to_owned(),
-        _ => finding.summary(),
+    // The message of a rule set names the product, which `name` already does.
+    let message = match *code == code::RULE_NOT_ENCRYPTED && finding.rule.is_some() {
+        true => "the archive is not encrypted".to_owned(),
+        false => finding.summary(),
     };
     let location = Location { entry: finding.member(), ..Location::whole() };
-    let mut repeated = Finding::new(code, location, format!("{subject}: {message}"));
-    repeated.severity = finding.severity;
+    let mut repeated = Finding::new(code, location, format!("{name}: {message}")).with_severity(finding.severity);
     repeated.why = Some(finding.why.to_string()).filter(|why| !why.is_empty());
-    repeated.fix = Some(finding.help.to_string()).filter(|help| !help.is_empty());
-    repeated
+    (repeated.fix, repeated.remedy, repeated.policy) = (finding.advice(), finding.remedy(), finding.policy);
+    repeated.about(veritar_core::Subject::Archive(record.source.clone()))
 }

@@ -8,9 +8,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use jiff::Timestamp;
 use veritar_core::parent_path_str;
 use veritar_history::cluster::AuditedArchive as _;
-use veritar_history::document::{
-    ArchiveRecord, Jobs, Overall, Receipt, ReceiptSummary, SeriesDecisions, SeriesId, parse_json,
-};
+use veritar_history::document::{ArchiveRecord, Jobs, Overall, Receipt, ReceiptSummary, SeriesDecisions, SeriesId};
 use veritar_history::{BackupFile, BackupSeries, BackupTime, DatedBackup, Grouping, name_before_rejection};
 use veritar_io::{ArchivePath, map_in_parallel};
 use veritar_steps::flaws;
@@ -131,7 +129,7 @@ fn summarize_series(
 /// Reads the reports on failed runs, and groups them by directory. `veritar status` names those that are invalid.
 fn read_failures(reports: &[ArchivePath]) -> BTreeMap<String, Vec<Receipt>> {
     let read = |report: &ArchivePath| {
-        let mut failure: Receipt = parse_json(&read_sidecar(report, report.file_name()?)?).ok()?;
+        let mut failure: Receipt = veritar_history::load(&read_sidecar(report, report.file_name()?)?).ok()?;
         failure.report = None;
         Some(Box::new(failure))
     };
@@ -244,7 +242,8 @@ pub(crate) fn ended_and_deleted(records: &[ArchiveRecord]) -> BTreeSet<String> {
 pub(crate) fn ended_and_rejected(skipped: &[SkippedFile]) -> BTreeSet<String> {
     let has_ended = |file: &SkippedFile| {
         let archive = ArchivePath::from_report_source(&file.path);
-        let report: Receipt = parse_json(&read_sidecar(&archive, &format!("{}.json", archive.file_name()?))?).ok()?;
+        let report: Receipt =
+            veritar_history::load(&read_sidecar(&archive, &format!("{}.json", archive.file_name()?))?).ok()?;
         Some(read_decisions(&archive).has_ended(&report))
     };
     let rejected = skipped.iter().filter(|file| name_before_rejection(&file.path).is_some());

@@ -32,8 +32,8 @@ pub(crate) fn check_rehearsals(
         return Some(failure);
     }
     if let Some(failure) = last.as_ref().and_then(Rehearsed::failure) {
-        let why = Some("The backup that would be restored now may have the same defect.".to_owned());
-        return Some(Finding { why, ..failure.with_severity(Severity::Warning) });
+        let why = "The backup that would be restored now may have the same defect.";
+        return Some(failure.with_why(why).with_severity(Severity::Warning));
     }
 
     let max_age = options.max_rehearsal_age?;

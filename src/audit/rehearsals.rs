@@ -9,6 +9,7 @@ use std::path::{Path, PathBuf};
 
 use veritar_core::{decode_text, escaped_message, escaped_path};
 use veritar_history::document::{ArchiveRecord, LastRehearsal, Overall, RehearsalReport, RehearsedArchive};
+use veritar_history::{LoadError, load};
 
 use crate::error::AuditError;
 
@@ -26,13 +27,20 @@ pub fn read_rehearsals(path: &Path) -> io::Result<Vec<RehearsalReport>> {
     file.take(MAX_BYTES).read_to_end(&mut text)?;
     let text = decode_text(&text);
 
-    if let Ok(report) = serde_json::from_slice(&text) {
+    if let Ok(report) = load(&text) {
         return Ok(vec![report]);
     }
     // Invalid lines are skipped. Reading may have started in the middle of a line, and a full disk can truncate any
     // line.
     let lines = text.split(|byte| *byte == b'\n').filter(|line| !line.is_empty());
-    let runs: Vec<RehearsalReport> = lines.filter_map(|line| serde_json::from_slice(line).ok()).collect();
+    let mut runs: Vec<RehearsalReport> = Vec::new();
+    for line in lines.chain([&*text]) {
+        match load(line) {
+            Ok(run) => runs.push(run),
+            Err(later @ LoadError::Later(_)) => return Err(io::Error::other(later)),
+            Err(LoadError::Invalid(_)) => {}
+        }
+    }
     if runs.is_empty() && !text.is_empty() { Err(io::ErrorKind::InvalidData.into()) } else { Ok(runs) }
 }
 

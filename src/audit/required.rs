@@ -29,5 +29,5 @@ fn missing(pattern: &str, name: &str, chain: &[Facts]) -> Finding {
                with a slash starts at the top of the archive, unless it begins with `**/`.";
     let inner_pattern = chain.iter().rev().find_map(|facts| facts.required.inner_pattern(pattern));
     let fix = advice_for_required(pattern, inner_pattern).unwrap_or_else(|| fix.to_owned());
-    Finding { fix: Some(fix), ..Finding::new(&code::RULE_MISSING, Location::whole(), message) }
+    Finding::new(&code::RULE_MISSING, Location::whole(), message).with_fix(fix)
 }

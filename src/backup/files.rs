@@ -10,6 +10,7 @@ use std::path::{Component, Path, PathBuf};
 use veritar_archive::{
     DatabaseLimits, PackOptions, PathSelector, SQLITE_SIDECARS, SkipReason, estimate_size, is_sqlite_file, pack_all,
 };
+use veritar_core::known::{Producer, recorded};
 use veritar_core::{escaped_path, escaped_short, normalized};
 use veritar_history::document::{RunCode, RunFinding, Scope};
 use veritar_verify::NamePattern;
@@ -248,7 +249,7 @@ impl FilesBackup {
 impl Product for FilesBackup {
     /// Earlier releases, which may share the directory, know the receipts of this product.
     fn name(&self) -> &'static str {
-        "command"
+        Producer::Command.as_str()
     }
 
     fn series(&self) -> String {
@@ -279,7 +280,7 @@ impl Product for FilesBackup {
             family: self.series(),
             is_named_after_paths: self.is_named_after_paths,
             suffix: Some("tar".to_owned()),
-            facts: vec![("path", paths.join(", "))],
+            facts: vec![(recorded::PATH, paths.join(", "))],
             expected_bytes: Some(self.tree().estimate(context)?),
             scope: Some(scope),
             named_paths: self.roots.iter().map(|(_, prefix)| prefix.clone()).collect(),

@@ -7,6 +7,7 @@ use std::fmt;
 use std::io::Write;
 
 use veritar_archive::{ChangedFile, FileChange, PackSummary};
+use veritar_core::known::recorded;
 use veritar_core::{Secret, escaped_short};
 use veritar_history::document::{RunCode, RunFinding, Scope};
 use veritar_history::is_volatile_path;
@@ -190,7 +191,7 @@ pub struct ProductReport {
 impl ProductReport {
     /// Adds the number of members, and a warning for each skipped or changed file.
     pub(crate) fn add_packed(&mut self, packed: &PackSummary, consistency: Consistency) {
-        self.facts.push(("members", packed.members.to_string()));
+        self.facts.push((recorded::MEMBERS, packed.members.to_string()));
         self.is_packed = true;
         let skipped = packed.skipped.iter().map(|file| {
             let path = escaped_short(&file.path);

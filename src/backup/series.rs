@@ -11,6 +11,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::path::Path;
 
 use jiff::{SignedDuration, Timestamp};
+use veritar_core::known::recorded;
 use veritar_core::{PrintedCommand, escaped_short, hex};
 use veritar_history::document::{
     Acceptance, ArchiveDecisions, Boot, FIRST_LINEAGE, Lineages, Machine, Receipt, RunFinding, SeriesId, Succession,
@@ -366,7 +367,8 @@ fn warn_about_abandoned_series(
 fn is_of_same_host(receipt: &Receipt, other: &Receipt) -> bool {
     let machines = receipt.machine.as_ref().zip(other.machine.as_ref());
     let may_be_same_machine = machines.is_none_or(|(first, second)| first.id == second.id);
-    let has_same_name = receipt.facts.get("host").is_some_and(|host| other.facts.get("host") == Some(host));
+    let has_same_name =
+        receipt.facts.get(recorded::HOST).is_some_and(|host| other.facts.get(recorded::HOST) == Some(host));
     receipt.product == other.product && may_be_same_machine && has_same_name
 }
 

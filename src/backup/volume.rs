@@ -6,6 +6,7 @@ use std::os::unix::fs::MetadataExt as _;
 use std::path::PathBuf;
 
 use serde::Deserialize;
+use veritar_core::known::recorded;
 use veritar_core::{escaped_path, escaped_short};
 use veritar_io::process::Command;
 
@@ -45,10 +46,10 @@ impl DockerVolume {
     pub(crate) fn facts(&self) -> Vec<(&'static str, String)> {
         let is_nfs = self.option("type").is_some_and(|name| name.starts_with("nfs"));
         let facts = [
-            ("volume-driver", Some(self.driver.as_str())),
-            ("volume-type", self.option("type")),
-            ("volume-device", self.option("device")),
-            ("volume-options", if is_nfs { self.option("o") } else { None }),
+            (recorded::VOLUME_DRIVER, Some(self.driver.as_str())),
+            (recorded::VOLUME_TYPE, self.option("type")),
+            (recorded::VOLUME_DEVICE, self.option("device")),
+            (recorded::VOLUME_OPTIONS, if is_nfs { self.option("o") } else { None }),
         ];
         facts.into_iter().filter_map(|(name, value)| Some((name, escaped_short(value?.as_bytes())))).collect()
     }
@@ -92,12 +93,12 @@ pub(crate) fn mount_facts(
     context: &BackupContext,
 ) -> Result<Vec<(&'static str, String)>, BackupError> {
     match mount {
-        Mount::HostPath(path) => Ok(vec![("host-path", escaped_path(path).to_string())]),
+        Mount::HostPath(path) => Ok(vec![(recorded::HOST_PATH, escaped_path(path).to_string())]),
         Mount::Volume(name) => {
             let mut facts =
                 DockerVolume::inspect(docker, name, context).map(|volume| volume.facts()).unwrap_or_default();
             context.check_stop()?;
-            facts.push(("volume", escaped_short(name.as_bytes())));
+            facts.push((recorded::VOLUME, escaped_short(name.as_bytes())));
             Ok(facts)
         }
     }

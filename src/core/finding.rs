@@ -2,8 +2,9 @@
 
 pub(crate) use crate::code::Severity;
 use crate::code::{self, Code};
-use crate::kind::{FindingKind, Precedence};
+use crate::kind::{FindingKind, Policy, Precedence};
 use crate::location::Location;
+use crate::remedy::{Remedy, Subject};
 use crate::text::escaped_short;
 
 /// The check of one member keeps this many faults of each code. More would tell the user nothing new about it.
@@ -15,6 +16,7 @@ const MAX_MESSAGE_BYTES: usize = 4 << 10;
 
 /// One observation about an archive, such as a wrong checksum.
 #[derive(Debug, Clone, PartialEq, Eq)]
+#[non_exhaustive]
 pub struct Finding {
     /// The problem that was found. `veritar explain` describes each code.
     pub code: &'static Code,
@@ -36,14 +38,31 @@ pub struct Finding {
     pub why: Option<String>,
     /// The rule's own remedy. It replaces that of the code.
     pub fix: Option<String>,
+    /// Present if the finding comes from the user's own rules or from a raised severity, so that it shows no damage.
+    pub policy: Option<Policy>,
+    /// The archive, series or part that a finding of an audit is about.
+    pub subject: Option<Subject>,
+    /// The setting that accepts the finding, if its advice offers one.
+    pub remedy: Option<Remedy>,
 }
 
 impl Finding {
     /// Creates a finding with the default severity of its code.
     #[must_use]
     pub fn new(code: &'static Code, location: Location, message: impl Into<String>) -> Self {
-        let message = clipped(message.into());
-        Self { code, severity: code.severity, message, location, rule: None, root: None, why: None, fix: None }
+        Self {
+            code,
+            severity: code.severity,
+            message: clipped(message.into()),
+            location,
+            rule: None,
+            root: None,
+            why: None,
+            fix: None,
+            policy: None,
+            subject: None,
+            remedy: Remedy::of_code(code),
+        }
     }
 
     /// Returns the reason why the finding matters, from the rule or else from the code.
@@ -90,6 +109,56 @@ impl Finding {
     pub fn with_severity(mut self, severity: Severity) -> Self {
         self.severity = severity;
         self
+    }
+
+    /// The same finding with its own reason why it matters.
+    #[must_use]
+    pub fn with_why(self, why: impl Into<String>) -> Self {
+        Self { why: Some(why.into()), ..self }
+    }
+
+    /// The same finding with its own advice.
+    #[must_use]
+    pub fn with_fix(self, fix: impl Into<String>) -> Self {
+        self.with_optional_fix(Some(fix.into()))
+    }
+
+    /// The same finding with its own advice, or with that of its code.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn with_optional_fix(self, fix: Option<String>) -> Self {
+        Self { fix, ..self }
+    }
+
+    /// The same finding under another code.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn with_code(self, code: &'static Code) -> Self {
+        Self { code, ..self }
+    }
+
+    /// The same finding with another remedy. The caller puts its option into the advice.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn with_remedy(self, remedy: Option<Remedy>) -> Self {
+        Self { remedy, ..self }
+    }
+
+    /// The same finding about `subject`.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn about(self, subject: Subject) -> Self {
+        Self { subject: Some(subject), ..self }
+    }
+
+    /// Returns the advice with `wording` in place of the quoted option of the remedy.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn fix_with_remedy_as(&self, wording: &str) -> String {
+        match &self.remedy {
+            Some(remedy) => self.fix().replace(&format!("`{}`", remedy.option()), wording),
+            None => self.fix().to_owned(),
+        }
     }
 }
 

@@ -9,6 +9,20 @@ use crate::code::{self, Code, OnError, Severity};
 use crate::finding::Finding;
 use crate::names::{SuffixRole, last_suffix_role, without_download_suffix};
 
+/// Why a finding says nothing about the condition of the archive.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize, JsonSchema)]
+#[serde(rename_all = "kebab-case")]
+#[non_exhaustive]
+pub enum Policy {
+    /// A rule of the user asks for members, which another archive of a chain may have.
+    Missing,
+    /// The same, but tar's listings show that those members no longer exist.
+    Deleted,
+    /// Any other rule of the user, or a raised severity.
+    #[serde(other)]
+    Demand,
+}
+
 /// The meaning of a finding for the data. The most serious kind comes first.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "lowercase")]

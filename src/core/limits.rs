@@ -4,7 +4,6 @@
 use std::fmt;
 
 use crate::budget::Budget;
-use crate::openssl::OpensslOptions;
 
 /// Defines [`Limits`] from a list of fields, each with its name for `--limit` and its default.
 ///
@@ -18,8 +17,7 @@ macro_rules! limits {
         pub struct Limits {
             $($(#[doc = $doc])+ pub $field: u64,)+
             budget: Budget,
-            /// This setting is here because the other released options cannot get a further field.
-            openssl_options: Option<OpensslOptions>,
+
         }
 
         impl fmt::Debug for Limits {
@@ -30,7 +28,7 @@ macro_rules! limits {
 
         impl Default for Limits {
             fn default() -> Self {
-                Self { $($field: $value,)+ budget: Budget::default(), openssl_options: None }
+                Self { $($field: $value,)+ budget: Budget::default() }
             }
         }
 
@@ -62,19 +60,7 @@ macro_rules! limits {
                 Self { budget, ..self.clone() }
             }
 
-            /// Returns the options of `openssl enc` that are tried in addition to the usual ones.
-            #[doc(hidden)]
-            #[must_use]
-            pub fn openssl_options(&self) -> Option<OpensslOptions> {
-                self.openssl_options
-            }
 
-            /// Sets [`Self::openssl_options`].
-            #[doc(hidden)]
-            #[must_use]
-            pub fn with_openssl_options(self, openssl_options: Option<OpensslOptions>) -> Self {
-                Self { openssl_options, ..self }
-            }
 
             /// Returns the name and value of every limit.
             #[doc(hidden)]

@@ -7,14 +7,18 @@ use std::str::FromStr;
 /// The number of iterations that `-pbkdf2` means without `-iter`.
 const DEFAULT_ITERATIONS: u32 = 10_000;
 
-/// The cipher and the key derivation of a file.
+/// The cipher and the key derivation of a file that `openssl enc` has written. Parse it from the options of that
+/// command, such as `-aes-256-ctr -md sha512 -iter 600000`.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct OpensslOptions {
     /// The size of the AES key: 16, 24 or 32.
+    #[doc(hidden)]
     pub key_bytes: usize,
     /// The mode of AES.
+    #[doc(hidden)]
     pub mode: AesMode,
     /// How the key follows from the passphrase.
+    #[doc(hidden)]
     pub derivation: KeyDerivation,
 }
 

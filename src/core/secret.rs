@@ -2,6 +2,7 @@
 
 use std::fmt;
 use std::io;
+use std::sync::{Mutex, MutexGuard, PoisonError};
 
 use zeroize::Zeroizing;
 
@@ -88,6 +89,63 @@ pub trait SecretProvider: Send {
     #[doc(hidden)]
     fn note_used(&mut self, _used: UsedSecret) {}
 }
+
+/// Lets several threads use one provider, so that a passphrase is only asked for once.
+pub struct SharedSecrets<'a>(Mutex<Box<dyn SecretProvider + 'a>>);
+
+impl<'a> SharedSecrets<'a> {
+    /// Shares `secrets`.
+    pub fn new(secrets: impl SecretProvider + 'a) -> Self {
+        Self(Mutex::new(Box::new(secrets)))
+    }
+
+    fn lock(&self) -> MutexGuard<'_, Box<dyn SecretProvider + 'a>> {
+        self.0.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+}
+
+/// Implements [`SecretProvider`] for `$wrapper` by calling the provider that `$inner` yields for `$this`.
+macro_rules! forward_secrets {
+    ($wrapper:ty, $this:ident => $inner:expr) => {
+        #[deny(clippy::missing_trait_methods)]
+        impl SecretProvider for $wrapper {
+            fn passphrases(&mut $this) -> io::Result<Vec<Secret>> {
+                $inner.passphrases()
+            }
+
+            fn passphrases_for(&mut $this, archive: &str) -> io::Result<Vec<Secret>> {
+                $inner.passphrases_for(archive)
+            }
+
+            fn another_passphrase(&mut $this, archive: &str) -> io::Result<Option<Secret>> {
+                $inner.another_passphrase(archive)
+            }
+
+            fn secret_keys(&mut $this) -> io::Result<Vec<Secret>> {
+                $inner.secret_keys()
+            }
+
+            fn unlock_keys(&mut $this) -> io::Result<Vec<Secret>> {
+                $inner.unlock_keys()
+            }
+
+            fn expected_encryption(&$this) -> ExpectedEncryption {
+                $inner.expected_encryption()
+            }
+
+            fn data_key_file(&mut $this) -> io::Result<Option<Vec<u8>>> {
+                $inner.data_key_file()
+            }
+
+            fn note_used(&mut $this, used: UsedSecret) {
+                $inner.note_used(used);
+            }
+        }
+    };
+}
+
+forward_secrets!(&SharedSecrets<'_>, self => self.lock());
+forward_secrets!(&mut (dyn SecretProvider + '_), self => (**self));
 
 /// A secret that has opened a layer.
 #[derive(Debug, Clone)]

@@ -18,7 +18,7 @@
 //!
 //! use flate2::{Compression, write::GzEncoder};
 //! use veritar_core::{KnownSecrets, Limits};
-//! use veritar_envelope::{Format, Integrity, TrustPolicy, Unwrapped, open_layers};
+//! use veritar_envelope::{Format, Integrity, LayerOptions, Unwrapped, open_layers};
 //! use veritar_io::MemorySource;
 //!
 //! let mut encoder = GzEncoder::new(Vec::new(), Compression::default());
@@ -27,7 +27,8 @@
 //!
 //! let threads = 1;
 //! let mut secrets = KnownSecrets::default();
-//! let opened = open_layers(source, &Limits::default(), &TrustPolicy::default(), &mut secrets, threads)?;
+//! let options = LayerOptions { threads, ..LayerOptions::within(&Limits::default()) };
+//! let opened = open_layers(source, &options, &mut secrets)?;
 //! let Unwrapped::Readable(mut stack) = opened else { panic!("gzip needs no secret") };
 //! assert_eq!(stack.layer.peek(7)?, b"content");
 //!
@@ -119,7 +120,7 @@ pub use salvage::{
 };
 pub use salvaged::Salvaged;
 pub use sniff::{is_bbolt, sniff};
-pub use stack::{LayerStack, Unwrapped, open_in_parallel, open_layer, open_layers};
+pub use stack::{LayerOptions, LayerStack, Unwrapped, open_in_parallel, open_layer, open_layers};
 pub use trust::TrustPolicy;
 pub use untrusted::{discard_untrusted, is_complete};
 pub use zip_member::{

@@ -2,7 +2,7 @@
 
 use std::io;
 
-use veritar_core::{Depth, Finding, Limits, Location, SecretProvider, code};
+use veritar_core::{Depth, Finding, Limits, Location, OpensslOptions, SecretProvider, code};
 use veritar_io::Source;
 
 use crate::layer::{Layer, OpenedLayer};
@@ -37,40 +37,55 @@ pub enum Unwrapped {
     Unreadable(Vec<LayerReport>),
 }
 
-/// Opens the layers of `source`, up to `Limits::layers`. With several `threads`, each layer runs on its own thread.
+/// The settings for opening layers.
+#[derive(Clone)]
+pub struct LayerOptions {
+    /// The limits, with the budget of the archive.
+    pub limits: Limits,
+    /// Whose signatures are checked, and whether unauthenticated content is accepted.
+    pub trust: TrustPolicy,
+    /// The options of `openssl enc` that are tried in addition to the usual ones.
+    pub openssl_enc: Option<OpensslOptions>,
+    /// With more than one, each layer runs on its own thread.
+    pub threads: usize,
+}
+
+impl LayerOptions {
+    /// Opens layers in the caller's thread, and accepts no unauthenticated content.
+    pub fn within(limits: &Limits) -> Self {
+        Self { limits: limits.clone(), trust: TrustPolicy::default(), openssl_enc: None, threads: 1 }
+    }
+}
+
+/// Opens the layers of `source`, up to `Limits::layers`.
 ///
 /// # Errors
 /// The input could not be read, or a secret could not be fetched.
 pub fn open_layers(
     source: Box<dyn Source>,
-    limits: &Limits,
-    trust: &TrustPolicy,
+    options: &LayerOptions,
     secrets: &mut dyn SecretProvider,
-    threads: usize,
 ) -> io::Result<Unwrapped> {
-    open_all(source, limits, trust, secrets, threads, false)
+    open_all(source, options, secrets, false)
 }
 
-/// Gives the same result as [`open_layers`]. If there are enough `threads`, the first gzip layer is decoded on several
+/// Gives the same result as [`open_layers`]. If there are enough threads, the first gzip layer is decoded on several
 /// of them, which takes more memory and processor time.
 pub fn open_in_parallel(
     source: Box<dyn Source>,
-    limits: &Limits,
-    trust: &TrustPolicy,
+    options: &LayerOptions,
     secrets: &mut dyn SecretProvider,
-    threads: usize,
 ) -> io::Result<Unwrapped> {
-    open_all(source, limits, trust, secrets, threads, threads >= parallel_inflate::MIN_THREADS)
+    open_all(source, options, secrets, options.threads >= parallel_inflate::MIN_THREADS)
 }
 
 fn open_all(
     source: Box<dyn Source>,
-    limits: &Limits,
-    trust: &TrustPolicy,
+    options: &LayerOptions,
     secrets: &mut dyn SecretProvider,
-    threads: usize,
     is_gzip_parallel: bool,
 ) -> io::Result<Unwrapped> {
+    let (limits, threads) = (&options.limits, options.threads);
     let is_threaded = threads > 1;
     let reads_ahead = source.reads_ahead();
     let mut layer: Box<dyn Layer> = Box::new(source);
@@ -93,7 +108,7 @@ fn open_all(
         let opened = if format == Format::Gzip && is_gzip_parallel && !formats.contains(&format) {
             OpenedLayer::Readable(gzip::open_in_parallel(layer, traced, depth, limits, threads))
         } else {
-            open_layer(format, traced(layer), depth, limits, trust, secrets, threads)?
+            open_layer(format, traced(layer), depth, options, secrets)?
         };
         match opened {
             OpenedLayer::Readable(inner) => layer = Box::new(DiagnosedLayer::new(inner, trace)),
@@ -125,11 +140,10 @@ pub fn open_layer(
     format: Format,
     layer: Box<dyn Layer>,
     depth: Depth,
-    limits: &Limits,
-    trust: &TrustPolicy,
+    options: &LayerOptions,
     secrets: &mut dyn SecretProvider,
-    threads: usize,
 ) -> io::Result<OpenedLayer> {
+    let LayerOptions { ref limits, ref trust, openssl_enc, threads } = *options;
     Ok(match format {
         Format::Gzip => OpenedLayer::Readable(gzip::open_gzip(layer, depth, limits)),
         Format::Zstd => OpenedLayer::Readable(zstd::open_zstd(layer, depth, limits)),
@@ -139,7 +153,7 @@ pub fn open_layer(
         Format::Lz4 => OpenedLayer::Readable(lz4::open_lz4(layer, depth, limits)),
         Format::Compress => OpenedLayer::Readable(compress::open_compress(layer, depth, limits)),
         Format::Age => age::open_age(layer, depth, limits, secrets)?,
-        Format::OpenSsl => openssl::open(layer, depth, limits, secrets)?,
+        Format::OpenSsl => openssl::open(layer, depth, limits, openssl_enc, secrets)?,
         Format::OpenPgp => openpgp::open_openpgp(layer, depth, limits, trust, secrets, threads)?,
         Format::Zip | Format::Tar | Format::Cpio | Format::File | Format::Folder => {
             let message = format!("{format} layer is not supported by this version");

@@ -5,13 +5,16 @@
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 use veritar_archive::{FileName, SingleFile, SqlEngine, SqlProgram};
+use veritar_core::known::rule_set;
 
 /// A member that is a dump or a database.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[non_exhaustive]
 pub struct Database {
     /// The path of the member, without a leading `/` or `./`.
     pub member: String,
     /// The format, which decides how the member is restored.
+    #[doc(hidden)]
     pub kind: DatabaseKind,
     /// The name of the database, if the dump states it.
     #[serde(default, skip_serializing_if = "Option::is_none")]
@@ -27,12 +30,15 @@ pub struct Database {
     pub is_empty: bool,
     /// Whether the dump has rows, but creates no table.
     #[serde(skip)]
+    #[doc(hidden)]
     pub lacks_definitions: bool,
     /// The part of its server that the dump has, if only its content shows that.
     #[serde(default, rename = "scope", skip_serializing_if = "Option::is_none")]
+    #[doc(hidden)]
     pub content_scope: Option<DumpScope>,
     /// Present for the snapshot of one member of an etcd cluster.
     #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[doc(hidden)]
     pub replica: Option<Box<Replica>>,
 }
 
@@ -46,6 +52,28 @@ pub struct Replica {
 }
 
 impl Database {
+    /// Returns the name of the format as the JSON report has it, such as `postgres-custom`.
+    #[must_use]
+    pub fn format(&self) -> String {
+        serde_json::json!(self.kind).as_str().unwrap_or_default().to_owned()
+    }
+
+    /// Describes a member of which only the format is known.
+    #[doc(hidden)]
+    pub fn new(member: String, kind: DatabaseKind) -> Self {
+        Self {
+            member,
+            kind,
+            name: None,
+            version: None,
+            is_packed: false,
+            is_empty: false,
+            lacks_definitions: false,
+            content_scope: None,
+            replica: None,
+        }
+    }
+
     /// Returns the name that `veritar extract` gives a single file: `shop.sql` for `shop.sql.gz.gpg`.
     pub fn extracted_name(path: &str) -> String {
         String::from_utf8_lossy(FileName::new(path.as_bytes()).without_layers()).into_owned()
@@ -132,20 +160,21 @@ pub enum DatabaseKind {
 
 /// The rule set that checks each kind, and the content by which a single file of that kind is recognised.
 const FORMATS: [(DatabaseKind, &str, Option<SingleFile>); 9] = [
-    (DatabaseKind::PostgresServer, "sql-dump", Some(SingleFile::SqlDump)),
-    (DatabaseKind::PostgresSql, "sql-dump", Some(SingleFile::SqlDump)),
-    (DatabaseKind::PostgresCustom, "postgres-custom", Some(SingleFile::PostgresDump)),
-    (DatabaseKind::PostgresDirectory, "postgres-dump", None),
-    (DatabaseKind::Mysql, "sql-dump", Some(SingleFile::SqlDump)),
-    (DatabaseKind::SqliteSql, "sql-dump", Some(SingleFile::SqlDump)),
-    (DatabaseKind::Sqlite, "sqlite", Some(SingleFile::Sqlite)),
-    (DatabaseKind::EtcdSnapshot, "etcd-snapshot", Some(SingleFile::EtcdSnapshot)),
-    (DatabaseKind::RedisSnapshot, "redis", Some(SingleFile::RedisSnapshot)),
+    (DatabaseKind::PostgresServer, rule_set::SQL_DUMP, Some(SingleFile::SqlDump)),
+    (DatabaseKind::PostgresSql, rule_set::SQL_DUMP, Some(SingleFile::SqlDump)),
+    (DatabaseKind::PostgresCustom, rule_set::POSTGRES_CUSTOM, Some(SingleFile::PostgresDump)),
+    (DatabaseKind::PostgresDirectory, rule_set::POSTGRES_DUMP, None),
+    (DatabaseKind::Mysql, rule_set::SQL_DUMP, Some(SingleFile::SqlDump)),
+    (DatabaseKind::SqliteSql, rule_set::SQL_DUMP, Some(SingleFile::SqlDump)),
+    (DatabaseKind::Sqlite, rule_set::SQLITE, Some(SingleFile::Sqlite)),
+    (DatabaseKind::EtcdSnapshot, rule_set::ETCD_SNAPSHOT, Some(SingleFile::EtcdSnapshot)),
+    (DatabaseKind::RedisSnapshot, rule_set::REDIS, Some(SingleFile::RedisSnapshot)),
 ];
 
 /// Whether a rule set describes only files or one database, and no product that has a restore procedure of its own.
 pub fn is_generic_rule_set(id: &str) -> bool {
-    matches!(id, "none" | "bbolt" | "git-bundle") || FORMATS.iter().any(|(_, rule_set, _)| *rule_set == id)
+    matches!(id, rule_set::NONE | rule_set::BBOLT | rule_set::GIT_BUNDLE)
+        || FORMATS.iter().any(|(_, rule_set, _)| *rule_set == id)
 }
 
 impl DatabaseKind {
@@ -170,11 +199,6 @@ impl DatabaseKind {
             SqlEngine::Mysql => Self::Mysql,
             SqlEngine::Sqlite => Self::SqliteSql,
         }
-    }
-
-    /// Whether the field `databases` of a record may have this kind. Earlier releases reject any other kind there.
-    pub fn is_known_to_all_releases(self) -> bool {
-        self <= Self::EtcdSnapshot
     }
 
     /// Returns the kind of the SQL dumps that the named program writes, or `None` if the program is unknown.

@@ -39,9 +39,11 @@ mod facts;
 pub mod judgement;
 mod level;
 mod loss;
+mod migrate;
 mod order;
 mod part;
 mod readiness;
+mod schema;
 mod series;
 mod size;
 mod text_or_bytes;
@@ -65,13 +67,15 @@ pub use facts::{
 pub use fields::Level;
 pub use level::{Absence, ArchivedFiles, DirectoryTime, MemberHashes, PathSample, looks_full};
 pub use loss::LossEvidence;
+pub use migrate::{LoadError, Stored, load, reported_archives};
 pub use order::{CLOCK_TOLERANCE, SeriesPosition, in_order, longest_ascent, plausible_times};
 pub use readiness::Readiness;
+pub use schema::Schema;
 pub use series::{
     AgeLimit, AgeOrigin, BackupFile, BackupSeries, DatedBackup, FilePattern, GroupRule, Grouping, MaxAge, Schedule,
-    SeriesTable, SeriesTables, Strays, Weekdays, date_in, directory_words, final_path, had_series_name,
-    identifying_words, intended_path, literal_pattern, name_before_rejection, propose_patterns, rotation, short_name,
-    split_suffix, strays, words_of,
+    SeriesTable, SeriesTables, Strays, Weekdays, date_in, directory_words, final_path, identifying_words,
+    intended_path, literal_pattern, name_before_rejection, propose_patterns, rotation, short_name, split_suffix,
+    strays, words_of,
 };
 pub use size::{BackupSize, SizeChange, is_much_smaller, usual_size};
 pub use trend::{FindDrop, Shrinkage, Trend, TrendStep};

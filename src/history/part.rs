@@ -1,5 +1,7 @@
 //! Defines the parts in which a cluster is backed up: Swarm, UCP, the DTR metadata and the images.
 
+use veritar_core::known::product;
+
 /// A part of a cluster that is backed up separately, in the order of backup and restore.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub enum PartKind {
@@ -40,10 +42,10 @@ impl PartKind {
     /// Returns the part for the `product` that a rule set names, such as [`Self::Ucp`] for `mke`.
     pub fn of_product(product: &str) -> Option<Self> {
         match product {
-            "swarm" => Some(Self::Swarm),
-            "ucp" | "mke" => Some(Self::Ucp),
-            "dtr" | "msr" => Some(Self::Dtr),
-            "registry" => Some(Self::Images),
+            product::SWARM => Some(Self::Swarm),
+            product::UCP | product::MKE => Some(Self::Ucp),
+            product::DTR | product::MSR => Some(Self::Dtr),
+            product::REGISTRY => Some(Self::Images),
             _ => None,
         }
     }

@@ -8,6 +8,7 @@ use std::sync::Arc;
 
 use veritar_archive::SingleFile;
 use veritar_core::code::Severity;
+use veritar_core::known::probed;
 use veritar_core::{FindingCounts, Limits, clipped_path, counted};
 
 use crate::by_content::damage_in;
@@ -82,7 +83,7 @@ impl<T> ContentResults<T> {
             return self.add_databases(checked);
         }
         // Portainer and other programs use the same file format as etcd.
-        let is_by_etcd = result.facts().iter().any(|(name, value)| name == "writer" && value == "etcd");
+        let is_by_etcd = result.fact(probed::WRITER) == Some("etcd");
         let name = match file {
             Some(SingleFile::EtcdSnapshot) if !is_by_etcd => Some("bbolt database"),
             file => file.map(SingleFile::name),

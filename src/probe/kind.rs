@@ -142,3 +142,17 @@ pub struct ProbeInput<'a> {
     /// The time of the planned restore, in seconds since 1970. If it is `None`, expiry dates are not checked.
     pub restore_time: Option<i64>,
 }
+
+/// Says how a database or dump is checked when its first bytes have identified it.
+#[derive(Debug)]
+pub struct DatabaseFormat {
+    pub(crate) file: veritar_archive::SingleFile,
+    /// The probes that find all damage in such a file. The usual one is first.
+    pub(crate) probes: &'static [&'static ProbeKind],
+    /// The built-in rule sets for a backup that is one such file.
+    pub rule_sets: &'static [&'static str],
+    /// The areas of the findings that only these probes report.
+    pub(crate) areas: &'static [veritar_core::Area],
+    /// The finding about an early end, if a truncated layer around the file explains it.
+    pub(crate) truncated: Option<&'static veritar_core::code::Code>,
+}

@@ -86,7 +86,8 @@ mod text;
 mod text_lines;
 
 pub use by_content::{
-    EMPTY_FACT, damage_probe, database_log_probe, fully_checked_file, is_finding_of, is_image_part, means_no_data,
+    DATABASE_FORMATS, damage_probe, database_log_probe, fully_checked_file, is_early_end, is_finding_of, is_image_part,
+    means_no_data,
 };
 pub use catalog::{PROBES, find_probe, needs_file, reads_decoded_content};
 pub use checksums::{

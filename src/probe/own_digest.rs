@@ -1,5 +1,6 @@
 //! Computes the digest for a probe that leaves this to its caller, such as the probe for etcd snapshots.
 
+use veritar_core::hold_back;
 use veritar_core::{hex, to_usize};
 use veritar_io::Sha256;
 
@@ -27,12 +28,7 @@ impl Probe for HashingProbe {
     fn update(&mut self, bytes: &[u8]) {
         self.probe.update(bytes);
 
-        let covered = self.tail.len().saturating_add(bytes.len()).saturating_sub(self.trailer_bytes);
-        let covered_in_tail = covered.min(self.tail.len());
-        self.sha256.update(self.tail.drain(..covered_in_tail).as_slice());
-        let (covered, rest) = bytes.split_at(covered.saturating_sub(covered_in_tail));
-        self.sha256.update(covered);
-        self.tail.extend_from_slice(rest);
+        hold_back(&mut self.tail, bytes, self.trailer_bytes, |covered| self.sha256.update(covered));
     }
 
     fn finish(self: Box<Self>) -> ProbeResult {

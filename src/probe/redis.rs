@@ -7,10 +7,13 @@
 
 use crc_fast::{CrcAlgorithm, Digest};
 use veritar_archive::{RDB_HEADER_BYTES, rdb_version};
+use veritar_core::Area;
 use veritar_core::code::{self, Severity};
+use veritar_core::known::rule_set;
 use veritar_core::{base_name, to_u64};
+use veritar_core::{hold_back, keep_head};
 
-use crate::kind::{Probe, ProbeKind};
+use crate::kind::{DatabaseFormat, Probe, ProbeKind};
 use crate::result::{ContentFault, ProbeResult};
 
 const END_MARKER: u8 = 0xFF;
@@ -44,6 +47,14 @@ pub(crate) const KIND: ProbeKind = ProbeKind {
             second_snapshot: None,
         })
     })
+};
+
+pub(crate) static FORMAT: DatabaseFormat = DatabaseFormat {
+    file: veritar_archive::SingleFile::RedisSnapshot,
+    probes: &[&KIND],
+    rule_sets: &[rule_set::REDIS],
+    areas: &[Area::Redis],
+    truncated: Some(&code::REDIS_TRUNCATED),
 };
 
 struct Snapshot {
@@ -104,15 +115,8 @@ impl Snapshot {
     /// Adds `bytes` to the tail, and notes a second snapshot if they end with its magic.
     fn push(&mut self, bytes: &[u8]) {
         self.bytes = self.bytes.saturating_add(to_u64(bytes.len()));
-        self.header.extend(bytes.iter().take(RDB_HEADER_BYTES.saturating_sub(self.header.len())));
-
-        // The oldest bytes leave the tail first, and only then those that have just arrived.
-        let excess = self.tail.len().saturating_add(bytes.len()).saturating_sub(TAIL_BYTES);
-        let from_tail = excess.min(self.tail.len());
-        self.before_tail.update(self.tail.drain(..from_tail).as_slice());
-        let (older, newest) = bytes.split_at(excess.saturating_sub(from_tail));
-        self.before_tail.update(older);
-        self.tail.extend_from_slice(newest);
+        keep_head(&mut self.header, bytes, RDB_HEADER_BYTES);
+        hold_back(&mut self.tail, bytes, TAIL_BYTES, |older| self.before_tail.update(older));
 
         if let Some((before, magic)) = self.tail.split_last_chunk::<MAGIC_BYTES>()
             && MAGICS.contains(&magic)

@@ -1,6 +1,7 @@
 //! The probe `text` checks that a member is plain text. Its messages locate the first invalid byte, but never quote the
 //! text.
 
+use veritar_core::Utf8Check;
 use veritar_core::{code, to_u64};
 
 use crate::kind::{Probe, ProbeKind, ProbeSettings};
@@ -80,10 +81,9 @@ fn chooses_alternative(settings: &ProbeSettings, key: &str, default: &str, alter
 #[derive(Default)]
 struct TextProbe {
     settings: Settings,
-    /// The number of bytes checked so far, not counting `partial`.
+    /// The number of bytes checked so far.
     offset: u64,
-    /// The first bytes (at most three) of a character that continues in the next piece of the content.
-    partial: Vec<u8>,
+    utf8: Utf8Check,
     /// Offset and description of the first byte that is not text.
     invalid: Option<(u64, String)>,
     has_byte_order_mark: bool,
@@ -199,27 +199,6 @@ impl TextProbe {
         self.line.clear();
     }
 
-    /// Checks bytes that start at a character boundary. An incomplete character at their end is saved in `partial`.
-    fn check_bytes(&mut self, bytes: &[u8]) {
-        let error = match std::str::from_utf8(bytes) {
-            Ok(text) => return self.check_characters(text),
-            Err(error) => error,
-        };
-
-        let (valid, rest) = bytes.split_at_checked(error.valid_up_to()).unwrap_or((&[], bytes));
-        self.check_characters(std::str::from_utf8(valid).unwrap_or_default());
-        if self.invalid.is_some() {
-            return;
-        }
-
-        let ends_inside_character = error.error_len().is_none();
-        if ends_inside_character {
-            self.partial.extend_from_slice(rest);
-        } else {
-            self.mark_invalid_encoding();
-        }
-    }
-
     fn mark_invalid_encoding(&mut self) {
         let problem = if self.settings.is_ascii_only { "non-ASCII byte" } else { "invalid UTF-8" };
         self.invalid = Some((self.offset, problem.to_owned()));
@@ -228,23 +207,24 @@ impl TextProbe {
 
 impl Probe for TextProbe {
     fn update(&mut self, bytes: &[u8]) {
-        let mut rest = bytes;
-        // First complete the character that the previous piece ended in, one byte at a time.
-        while !self.partial.is_empty() && self.invalid.is_none() {
-            let Some((next, later)) = rest.split_first() else { return };
-            let mut character = std::mem::take(&mut self.partial);
-            character.push(*next);
-            rest = later;
-            self.check_bytes(&character);
+        if self.invalid.is_some() {
+            return;
         }
-        if self.invalid.is_none() {
-            self.check_bytes(rest);
+        let mut utf8 = std::mem::take(&mut self.utf8);
+        utf8.decode(bytes, |text| {
+            if self.invalid.is_none() {
+                self.check_characters(text);
+            }
+        });
+        if utf8.invalid().is_some() && self.invalid.is_none() {
+            self.mark_invalid_encoding();
         }
+        self.utf8 = utf8;
     }
 
     fn finish(mut self: Box<Self>) -> ProbeResult {
         let mut result = ProbeResult::default();
-        if !self.partial.is_empty() && self.invalid.is_none() {
+        if self.utf8.is_inside_character() && self.invalid.is_none() {
             self.mark_invalid_encoding();
         }
         if let Some((offset, problem)) = &self.invalid {

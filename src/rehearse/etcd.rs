@@ -11,6 +11,7 @@ use std::sync::atomic::AtomicBool;
 use std::time::Duration;
 
 use serde_json::Value;
+use veritar_core::known::{probed, rule_set};
 use veritar_core::{Limits, code};
 use veritar_history::document::Restored;
 use veritar_probe::{ProbeInput, ProbeSettings, find_probe};
@@ -56,7 +57,7 @@ pub(super) fn rehearse(
     context: &mut RehearsalContext<'_>,
     rehearsal: &mut Rehearsal,
 ) -> Result<(), Failure> {
-    if archive.outcome.rules.iter().any(|rules| rules.id == "etcd-data") {
+    if archive.outcome.rules.iter().any(|rules| rules.id == rule_set::ETCD_DATA) {
         let message = "the data directory of etcd starts only together with its peers; rehearse the output of \
              `etcdctl snapshot save`";
         return Err(Failure::Finding(&code::REHEARSE_UNSUPPORTED, message.to_owned()));
@@ -112,11 +113,8 @@ fn read_figures(path: &Path, limits: &Limits) -> Result<Figures, Failure> {
     }
 
     let result = probe.finish();
-    let fact = |name: &str| {
-        let (_, value) = result.facts().iter().find(|(known, _)| *known == name)?;
-        value.parse().ok()
-    };
-    Ok(Figures { revision: fact("revision"), keys: fact("live-keys") })
+    let fact = |name: &str| result.fact(name)?.parse().ok();
+    Ok(Figures { revision: fact(probed::REVISION), keys: fact(probed::LIVE_KEYS) })
 }
 
 /// Runs [`SCRIPT`] in a sandbox, and compares what etcd reports with the `expected` figures.

@@ -48,11 +48,12 @@ use std::sync::atomic::AtomicBool;
 use std::time::{Duration, Instant};
 
 use veritar_core::code::{self, Code, Severity};
+use veritar_core::known::product;
 use veritar_core::{Finding, Location, SecretProvider, counted, escaped_path, escaped_short};
 use veritar_history::document::{ArchiveRecord, Overall, Prerequisite, Restored, RestoredDatabase, RestoredTable};
 use veritar_io::ArchivePath;
 use veritar_steps::UserOptions;
-use veritar_verify::{Archive, Digests, PathFilter, ReadOptions, Verdict, Verification, VerifyOptions};
+use veritar_verify::{Archive, Digests, Outcome, PathFilter, ReadOptions, Verdict, VerifyOptions};
 
 use extract::{Select, decode_archive};
 
@@ -191,11 +192,11 @@ impl Rehearsal {
         }
         let not_tried = match self.product.as_str() {
             _ if !self.left_out.is_empty() => return Some(self.left_out.join("; ").into()),
-            "swarm" => "running the containers of the services, and rejoining other nodes",
-            "ucp" if self.restored.iter().any(|kind| kind.what == ucp_restore::CONTAINER) => "a login to UCP",
-            "ucp" => "UCP itself, with its users",
-            "dtr" => "DTR itself, with its users and settings",
-            "etcd" => "the programs that use this database",
+            product::SWARM => "running the containers of the services, and rejoining other nodes",
+            product::UCP if self.restored.iter().any(|kind| kind.what == ucp_restore::CONTAINER) => "a login to UCP",
+            product::UCP => "UCP itself, with its users",
+            product::DTR => "DTR itself, with its users and settings",
+            product::ETCD => "the programs that use this database",
             _ => "the settings of the registry, and its users",
         };
         Some(not_tried.into())
@@ -314,7 +315,7 @@ impl Rehearsal {
 #[derive(Clone, Copy)]
 pub struct VerifiedArchive<'a> {
     /// The result of the verification.
-    pub outcome: &'a Verification,
+    pub outcome: &'a Outcome,
     /// How long the verification took.
     pub duration: Duration,
     /// Where the archive can be read again.
@@ -350,7 +351,11 @@ impl VerifiedArchive<'_> {
 
     /// Whether the restore needs the sandbox that only root can create.
     pub fn needs_root(&self) -> bool {
-        self.outcome.verdict == Verdict::Pass && matches!(self.product(), "swarm" | "ucp" | "etcd" | "registry" | "dtr")
+        self.outcome.verdict == Verdict::Pass
+            && matches!(
+                self.product(),
+                product::SWARM | product::UCP | product::ETCD | product::REGISTRY | product::DTR
+            )
     }
 }
 
@@ -469,7 +474,7 @@ impl RehearsalOptions {
 #[cfg(test)]
 mod tests {
     use veritar_core::KnownSecrets;
-    use veritar_verify::verify_with_facts;
+    use veritar_verify::verify;
 
     use super::*;
 
@@ -494,9 +499,7 @@ mod tests {
         let directory = tempfile::tempdir().unwrap();
         let (file, mut secrets) = (directory.path().join("backup.tar"), KnownSecrets::default());
         std::fs::write(&file, verified).unwrap();
-        let outcome =
-            verify_with_facts(&*file, veritar_verify::Request::default(), &VerifyOptions::default(), &mut secrets)
-                .unwrap();
+        let outcome = verify(&*file, &VerifyOptions::default(), &mut secrets).unwrap();
         std::fs::write(&file, found).unwrap();
         let archive = VerifiedArchive { outcome: &outcome, duration: Duration::ZERO, path: &ArchivePath::from(&*file) };
 

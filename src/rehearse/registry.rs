@@ -17,6 +17,7 @@ use base64::Engine as _;
 use base64::prelude::BASE64_URL_SAFE_NO_PAD;
 use rayon::prelude::*;
 use serde_json::Value;
+use veritar_core::known::rule_set;
 use veritar_core::{code, escaped_short, hex};
 use veritar_history::document::Restored;
 use veritar_io::Sha256;
@@ -52,7 +53,7 @@ pub(super) fn rehearse(
     rehearsal: &mut Rehearsal,
 ) -> Result<(), Failure> {
     // Docker Trusted Registry (DTR) can store blobs under IDs. Only its metadata says which digest each ID has.
-    if metadata.is_none() && archive.outcome.rules.iter().any(|set| set.id == "dtr-images-id") {
+    if metadata.is_none() && archive.outcome.rules.iter().any(|set| set.id == rule_set::DTR_IMAGES_ID) {
         let message = "the blobs in this archive are stored by ID; also give the backup of the DTR metadata";
         return Err(Failure::Finding(&code::REHEARSE_UNSUPPORTED, message.to_owned()));
     }

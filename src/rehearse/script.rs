@@ -8,7 +8,7 @@ use veritar_core::code::{self, Severity};
 use veritar_core::{Finding, SecretProvider};
 use veritar_history::document::DatabaseKind;
 use veritar_probe::means_no_data;
-use veritar_verify::{ReadOptions, Verification};
+use veritar_verify::{Outcome, ReadOptions};
 
 use crate::postgres::{self, Dump};
 use crate::source::Source;
@@ -28,7 +28,7 @@ pub(crate) enum ScriptFormat {
 impl ScriptFormat {
     /// Fails if the `outcome` of verifying `source` shows damage, or if it is something else.
     pub(crate) fn of(
-        outcome: &Verification,
+        outcome: &Outcome,
         source: &Source<'_>,
         context: &mut RehearsalContext<'_>,
     ) -> Result<Self, Failure> {

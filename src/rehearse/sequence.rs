@@ -5,8 +5,9 @@ use std::sync::atomic::Ordering;
 use std::time::{Duration, Instant};
 
 use veritar_core::code::{self, Severity};
+use veritar_core::known::product;
 use veritar_core::{Finding, SecretProvider};
-use veritar_verify::{Verdict, Verification};
+use veritar_verify::{Outcome, Verdict};
 
 use crate::sandbox::missing_for_sandbox;
 use crate::{
@@ -15,7 +16,7 @@ use crate::{
 };
 
 /// The order that the manuals prescribe for the parts of a cluster. Other archives come last.
-const ORDER: [&str; 4] = ["swarm", "ucp", "dtr", "registry"];
+const ORDER: [&str; 4] = [product::SWARM, product::UCP, product::DTR, product::REGISTRY];
 
 /// Rehearses the restore of the archives. An error stands for an archive that could not be verified.
 pub fn rehearse_all(
@@ -72,16 +73,16 @@ pub fn rehearse_all(
 fn metadata_for<'a>(images: &VerifiedArchive<'_>, archives: &[VerifiedArchive<'a>]) -> Option<VerifiedArchive<'a>> {
     let directory = |archive: &VerifiedArchive<'_>| Path::new(&archive.outcome.source).parent().map(Path::to_owned);
     let archives_of_part = |kind: &'static str| archives.iter().filter(move |archive| part_of(archive) == kind);
-    if images.product() != "registry" {
+    if images.product() != product::REGISTRY {
         return None;
     }
     let in_same_directory: Vec<_> =
-        archives_of_part("dtr").filter(|archive| directory(archive) == directory(images)).collect();
-    let anywhere: Vec<_> = archives_of_part("dtr").collect();
+        archives_of_part(product::DTR).filter(|archive| directory(archive) == directory(images)).collect();
+    let anywhere: Vec<_> = archives_of_part(product::DTR).collect();
     match (&in_same_directory[..], &anywhere[..]) {
         ([metadata], _) => Some(**metadata),
         // If there are several image archives, the metadata may belong to another registry.
-        ([], [metadata]) if archives_of_part("registry").count() == 1 => Some(**metadata),
+        ([], [metadata]) if archives_of_part(product::REGISTRY).count() == 1 => Some(**metadata),
         _ => None,
     }
 }
@@ -114,11 +115,11 @@ fn rehearse(
     let mut context = RehearsalContext { options, secrets };
     let started = Instant::now();
     let restored = match product {
-        "swarm" => swarm::rehearse(archive, &mut context, &mut rehearsal),
-        "ucp" => ucp::rehearse(archive, &mut context, &mut rehearsal),
-        "etcd" => etcd::rehearse(archive, &mut context, &mut rehearsal),
-        "registry" => registry::rehearse(archive, metadata, &mut context, &mut rehearsal),
-        "dtr" => Err(Failure::Finding(&code::REHEARSE_UNSUPPORTED, WITHOUT_IMAGES.to_owned())),
+        product::SWARM => swarm::rehearse(archive, &mut context, &mut rehearsal),
+        product::UCP => ucp::rehearse(archive, &mut context, &mut rehearsal),
+        product::ETCD => etcd::rehearse(archive, &mut context, &mut rehearsal),
+        product::REGISTRY => registry::rehearse(archive, metadata, &mut context, &mut rehearsal),
+        product::DTR => Err(Failure::Finding(&code::REHEARSE_UNSUPPORTED, WITHOUT_IMAGES.to_owned())),
         _ => content::rehearse(backup, &mut context, &mut rehearsal),
     };
     if let Err(failure) = restored {
@@ -135,7 +136,7 @@ fn rehearse(
 
 /// Returns the findings that kept an archive from passing its verification, as errors. These include the warnings if
 /// the errors alone do not explain the verdict, which happens with `--fail-on warning`.
-fn reasons_for_verdict(outcome: &Verification) -> Vec<Finding> {
+fn reasons_for_verdict(outcome: &Outcome) -> Vec<Finding> {
     let is_due_to_errors = Verdict::of(&outcome.findings, false) == outcome.verdict;
     let threshold = if is_due_to_errors { Severity::Error } else { Severity::Warning };
     let reasons = outcome.findings.iter().filter(|finding| finding.severity >= threshold);
@@ -161,8 +162,8 @@ fn rehearsed_with_images(metadata: VerifiedArchive<'_>, images: &Rehearsal) -> R
 /// Returns the product under the name that it had in Docker Enterprise.
 fn part_of<'a>(archive: &'a VerifiedArchive<'_>) -> &'a str {
     match archive.product() {
-        "mke" => "ucp",
-        "msr" => "dtr",
+        product::MKE => product::UCP,
+        product::MSR => product::DTR,
         product => product,
     }
 }

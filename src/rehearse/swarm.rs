@@ -15,6 +15,7 @@ use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
 use serde_json::Value;
 use sha2::{Digest as _, Sha256};
+use veritar_core::known::capture;
 use veritar_core::{Limits, code, escaped_short};
 use veritar_history::document::Restored;
 use veritar_io::process::{Command, run_command};
@@ -45,8 +46,7 @@ pub(super) fn rehearse(
     rehearsal: &mut Rehearsal,
 ) -> Result<(), Failure> {
     let options = context.options;
-    let mut captures = archive.outcome.rules.iter().flat_map(|set| &set.captures);
-    let written_by = captures.find(|(name, _)| name == "engine").map(|(_, version)| version.as_str());
+    let written_by = archive.outcome.captured(capture::ENGINE);
     let (dockerd, version) = find_engine(options, written_by)?;
     rehearsal.engine = Some(format!("dockerd {version}"));
     if let Some(backup) = written_by.filter(|backup| release(backup) != release(&version)) {

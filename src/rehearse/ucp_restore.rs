@@ -10,6 +10,7 @@ use std::ffi::OsString;
 use std::path::Path;
 use std::time::Duration;
 
+use veritar_core::known::capture;
 use veritar_core::{code, escaped_short};
 use veritar_history::document::Restored;
 use veritar_io::process::{Command, run_command};
@@ -61,8 +62,7 @@ pub(super) fn rehearse(
     if !missing.is_empty() {
         return Err(not_possible(missing.join("; ")));
     }
-    let mut captures = archive.outcome.rules.iter().flat_map(|set| &set.captures);
-    let version = captures.find(|(name, _)| name == "version").map_or("latest", |(_, version)| version.as_str());
+    let version = archive.outcome.captured(capture::VERSION).unwrap_or("latest");
 
     // The containers use a cgroup named after the work directory. When `WorkDir` is dropped, it removes both the
     // directory and the cgroup of that name.

@@ -2,13 +2,13 @@
 
 use veritar_history::document::Overall;
 use veritar_io::ObjectUrl;
-use veritar_verify::Verification;
+use veritar_verify::Outcome;
 
 /// The report for one archive.
 #[derive(Debug)]
 pub enum ArchiveReport {
     /// The archive was verified, with this outcome.
-    Outcome(Box<Verification>),
+    Outcome(Box<Outcome>),
     /// The archive could not be read.
     Unreadable {
         /// The archive's name.

@@ -1,14 +1,15 @@
 //! Puts the findings of an outcome into the order of their [`Rank`].
 
 use veritar_core::Finding;
-use veritar_history::document::{self, Rank};
-use veritar_verify::{Layer, Outcome, Verdict};
+use veritar_history::document::Rank;
+use veritar_verify::{Integrity, Outcome, Verdict};
 
 /// Returns all findings, beginning with the main cause.
 pub(crate) fn ranked(outcome: &Outcome) -> Vec<(&Finding, Rank)> {
-    let records: Vec<_> = outcome.findings.iter().map(document::Finding::from).collect();
-    let layers: Vec<_> = outcome.layers.iter().map(Layer::to_record).collect();
-    let mut findings: Vec<_> = outcome.findings.iter().zip(Rank::of_all(&records, &layers)).collect();
+    let has_failed =
+        |depth: usize| outcome.layers.get(depth).is_some_and(|layer| layer.integrity == Some(Integrity::Failed));
+    let mut findings: Vec<_> =
+        outcome.findings.iter().zip(Rank::of_all(outcome.findings.iter(), &has_failed)).collect();
     findings.sort_by_key(|(_, rank)| rank.order);
     findings
 }

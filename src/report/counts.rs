@@ -4,7 +4,7 @@ use std::io;
 
 use veritar_core::code::Severity;
 use veritar_core::{Finding, counted, is_skipped_check};
-use veritar_verify::{Outcome, Verification};
+use veritar_verify::Outcome;
 
 use crate::prose::TextWriter;
 use crate::text::DIMMED;
@@ -14,8 +14,8 @@ pub(crate) fn skipped_checks(outcome: &Outcome) -> impl Iterator<Item = &Finding
 }
 
 /// Returns the result for an archive without errors and warnings.
-pub(crate) fn result_without_problems(outcome: &Verification) -> String {
-    let unlisted = outcome.contents.unlisted.iter().filter(|(code, ..)| is_skipped_check(code));
+pub(crate) fn result_without_problems(outcome: &Outcome) -> String {
+    let unlisted = outcome.unlisted.iter().filter(|(code, ..)| is_skipped_check(code));
     let counts = skipped_checks(outcome).map(|_| 1).chain(unlisted.map(|(.., count)| count));
     match counts.fold(0, u64::saturating_add) {
         0 => "no problems found".to_owned(),
@@ -24,8 +24,8 @@ pub(crate) fn result_without_problems(outcome: &Verification) -> String {
 }
 
 /// Writes a line for each kind of problem that even `--verbose` does not list completely.
-pub(crate) fn write_unlisted(out: &mut dyn TextWriter, outcome: &Verification) -> io::Result<()> {
-    for (code, severity, count) in outcome.contents.unlisted.iter() {
+pub(crate) fn write_unlisted(out: &mut dyn TextWriter, outcome: &Outcome) -> io::Result<()> {
+    for (code, severity, count) in outcome.unlisted.iter() {
         if severity > Severity::Info {
             let further = counted(count, &format!("further {}", severity.as_str()));
             writeln!(out, "{DIMMED}{further} ({}) only counted{DIMMED:#}", code.id)?;

@@ -5,7 +5,7 @@ use std::io;
 use anstyle::{AnsiColor, Style};
 use veritar_core::code::{Code, OnError, Severity};
 use veritar_core::{Area, Finding, escaped_message, escaped_short};
-use veritar_verify::Verification;
+use veritar_verify::Outcome;
 
 use crate::prose::TextWriter;
 use crate::text::{DIMMED, RED, YELLOW};
@@ -16,7 +16,7 @@ const CYAN: Style = AnsiColor::Cyan.on_default();
 pub(crate) const NO_FIX: &str = "No action is needed.";
 
 /// The member and the offset of a finding.
-pub(crate) fn location(finding: &Finding, outcome: &Verification) -> String {
+pub(crate) fn location(finding: &Finding, outcome: &Outcome) -> String {
     let is_directory = outcome.packaging().is_directory();
     let mut location = Vec::new();
     if let Some(entry) = &finding.location.entry {

@@ -16,11 +16,11 @@
 //! ```
 //! use veritar_core::KnownSecrets;
 //! use veritar_report::{ArchiveReport, report_document, write_json, write_text};
-//! use veritar_verify::{Request, VerifyOptions, verify_with_facts};
+//! use veritar_verify::{VerifyOptions, verify};
 //! # std::env::set_current_dir("../..")?;
 //!
 //! let path = "corpus/good/ucp-mke-3.4.5.tar";
-//! let outcome = verify_with_facts(path, Request::default(), &VerifyOptions::default(), &mut KnownSecrets::default())?;
+//! let outcome = verify(path, &VerifyOptions::default(), &mut KnownSecrets::default())?;
 //! let reports = [ArchiveReport::Outcome(Box::new(outcome))];
 //!
 //! let (mut text, verbose) = (Vec::new(), false);

@@ -6,7 +6,7 @@ use std::time::Instant;
 use jiff::Timestamp;
 use veritar_core::SecretProvider;
 use veritar_history::document::{self, ArchiveRecord};
-use veritar_verify::{Archive, Error, Outcome, Request, VerifyOptions, verify_with_facts};
+use veritar_verify::{Archive, Error, Outcome, VerifyOptions, verify};
 
 use crate::archive_report::ArchiveReport;
 use crate::json::{archive_record, write_json_pretty};
@@ -58,10 +58,8 @@ pub fn verify_with_report(
     secrets: &mut dyn SecretProvider,
 ) -> Result<Report, Error> {
     let (started, clock) = (Timestamp::now(), Instant::now());
-    let verification = verify_with_facts(archive, Request::default(), options, secrets)?;
-
-    let outcome = verification.clone().into_outcome();
-    let record = archive_record(&ArchiveReport::Outcome(Box::new(verification)), Some(clock.elapsed()));
+    let outcome = verify(archive, options, secrets)?;
+    let record = archive_record(&ArchiveReport::Outcome(Box::new(outcome.clone())), Some(clock.elapsed()));
     let document = document::Report::new(record.verdict, [record]).with_times(started, Timestamp::now());
     Ok(Report { outcome, document })
 }

@@ -8,7 +8,7 @@ use std::io::{self, BufRead};
 use veritar_core::code::Severity;
 use veritar_core::{Finding, counted};
 use veritar_history::document::Overall;
-use veritar_verify::Verification;
+use veritar_verify::Outcome;
 
 use crate::archive_report::ArchiveReport;
 use crate::cause::{deciding_finding, ranked};
@@ -65,11 +65,7 @@ pub fn write_archive_lines(out: &mut dyn TextWriter, report: &ArchiveReport, ver
 }
 
 /// Writes the findings that have the same severity as the `deciding` one, up to [`MAX_FINDINGS`].
-fn write_equally_severe_findings(
-    out: &mut dyn TextWriter,
-    outcome: &Verification,
-    deciding: &Finding,
-) -> io::Result<()> {
+fn write_equally_severe_findings(out: &mut dyn TextWriter, outcome: &Outcome, deciding: &Finding) -> io::Result<()> {
     let mut findings: Vec<&Finding> = ranked(outcome).into_iter().map(|(finding, _)| finding).collect();
     findings.retain(|finding| finding.severity == deciding.severity);
     write_missing_parts(out, &mut findings, outcome)?;
@@ -87,7 +83,7 @@ fn write_equally_severe_findings(
 
 /// Writes the findings that say whether the archive can be repaired, because they tell the user what to do next. The
 /// compact report leaves out all other findings that are less severe than the `deciding` one.
-fn write_repair_advice(out: &mut dyn TextWriter, outcome: &Verification, deciding: &Finding) -> io::Result<()> {
+fn write_repair_advice(out: &mut dyn TextWriter, outcome: &Outcome, deciding: &Finding) -> io::Result<()> {
     for finding in &outcome.findings {
         if is_about_repair(finding) && finding.severity < deciding.severity {
             write_finding_at(out, finding, &location(finding, outcome))?;

@@ -5,7 +5,7 @@ use std::io;
 use veritar_core::code::{self, Severity};
 use veritar_core::{Finding, escaped_message};
 use veritar_rule::RuleOrigin;
-use veritar_verify::Verification;
+use veritar_verify::Outcome;
 
 use crate::findings::{label, location, write_location, write_message};
 use crate::prose::TextWriter;
@@ -17,7 +17,7 @@ const MIN_PARTS: usize = 3;
 pub(crate) fn write_missing_parts(
     out: &mut dyn TextWriter,
     findings: &mut Vec<&Finding>,
-    outcome: &Verification,
+    outcome: &Outcome,
 ) -> io::Result<()> {
     let missing = take_missing_parts(findings);
     let Some(first) = missing.first().copied() else { return Ok(()) };

@@ -6,10 +6,10 @@ use std::os::unix::ffi::OsStrExt as _;
 use veritar_core::code::{self, Code, Severity};
 use veritar_core::{Area, Container, Finding, GivenDigest, Opening, PrintedCommand, Protection, Rescue};
 use veritar_history::Packaging;
-use veritar_history::document::{ArchiveRecord, Rank};
+use veritar_history::document::ArchiveRecord;
 use veritar_io::ArchivePath;
 use veritar_rule::RuleOrigin;
-use veritar_verify::{Outcome, Verification};
+use veritar_verify::Outcome;
 
 use crate::cause::deciding_finding;
 use crate::workflow_commands::listed_name;
@@ -38,13 +38,12 @@ fn needed_options(opening: &Opening, packaging: &Packaging) -> Opening {
     if is_plain { opening.without_secrets() } else { opening.clone() }
 }
 
-fn with_rescue(fix: &str, command: &PrintedCommand) -> String {
-    format!("{fix} If there is no other copy, run `{command}`.")
-}
-
-/// Whether a finding has the advice of a rule that the user has written.
-fn is_from_own_rule(rule: Option<&str>, code: &Code, fix: &str) -> bool {
-    fix != code.fix && RuleOrigin::of(rule) == RuleOrigin::Own
+/// Returns the advice `fix` with the rescue `command`, unless a rule of the user has its own advice.
+fn with_rescue(fix: &str, code: &Code, rule: Option<&str>, command: &PrintedCommand) -> String {
+    match fix != code.fix && RuleOrigin::of(rule) == RuleOrigin::Own {
+        true => fix.to_owned(),
+        false => format!("{fix} If there is no other copy, run `{command}`."),
+    }
 }
 
 /// Returns the digests that the archive does not match, and that another command would not find by itself.
@@ -63,7 +62,7 @@ fn damaged_member(outcome: &Outcome, cause: &Finding) -> Option<Vec<u8>> {
     cause.location.entry.clone().filter(|_| is_inner)
 }
 
-fn choose(outcome: &Verification) -> Option<Rescue> {
+fn choose(outcome: &Outcome) -> Option<Rescue> {
     let counts = |finding: &&Finding| finding.severity == Severity::Error || *finding.code == code::SOURCE_REPAIRABLE;
     let codes: Vec<&Code> = outcome.findings.iter().filter(counts).map(|finding| finding.code).collect();
     let packaging = outcome.packaging();
@@ -74,7 +73,7 @@ fn choose(outcome: &Verification) -> Option<Rescue> {
 
 /// Adds the command to the advice for the main cause. `outcomes` are those of `archive` and of the archives that
 /// `inside` names. Only the outermost damage gets a command, because it may explain the rest.
-pub fn add_rescue(outcomes: &mut [Verification], archive: &ArchivePath, inside: &[Vec<u8>], opening: &Opening) {
+pub fn add_rescue(outcomes: &mut [Outcome], archive: &ArchivePath, inside: &[Vec<u8>], opening: &Opening) {
     for (depth, verified) in outcomes.iter_mut().enumerate() {
         let (Some(rescue), Some(cause)) = (choose(verified), deciding_finding(verified)) else { continue };
         let failed = failed_digests(verified);
@@ -83,10 +82,8 @@ pub fn add_rescue(outcomes: &mut [Verification], archive: &ArchivePath, inside: 
         let cause = cause.code;
         let opening = if inside.is_empty() { needed_options(opening, verified.packaging()) } else { opening.clone() };
         let command = rescue_command(rescue, archive, &inside, &opening, &failed);
-        for finding in verified.outcome.findings.iter_mut().filter(|finding| finding.code == cause) {
-            if !is_from_own_rule(finding.rule.as_deref(), cause, finding.fix()) {
-                finding.fix = Some(with_rescue(finding.fix(), &command));
-            }
+        for finding in verified.findings.iter_mut().filter(|finding| finding.code == cause) {
+            finding.fix = Some(with_rescue(finding.fix(), cause, finding.rule.as_deref(), &command));
         }
         return;
     }
@@ -94,13 +91,11 @@ pub fn add_rescue(outcomes: &mut [Verification], archive: &ArchivePath, inside: 
 
 /// Like [`add_rescue`], for a result of an audit.
 pub fn add_rescue_to_record(record: &mut ArchiveRecord, rescue: Rescue, archive: &ArchivePath, opening: &Opening) {
-    let ranked = record.findings.iter().zip(Rank::of_all(&record.findings, &record.layers));
+    let ranked = record.findings.iter().zip(record.ranks());
     let Some(cause) = ranked.min_by_key(|(_, rank)| rank.order).map(|(cause, _)| cause.known_code()) else { return };
     let command =
-        rescue_command(rescue, archive, &[], &needed_options(opening, &record.packaging()), &record.failed_lists());
+        rescue_command(rescue, archive, &[], &needed_options(opening, record.packaging()), &record.failed_lists());
     for finding in record.findings.iter_mut().filter(|finding| finding.code == cause.id) {
-        if !is_from_own_rule(finding.rule.as_deref(), cause, &finding.help) {
-            finding.help = with_rescue(&finding.help, &command).into();
-        }
+        finding.help = with_rescue(&finding.help, cause, finding.rule.as_deref(), &command).into();
     }
 }

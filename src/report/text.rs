@@ -16,7 +16,7 @@ use veritar_core::{
 };
 use veritar_history::document::Overall;
 use veritar_rule::{ARCHIVE_ONLY, CoverageStatus};
-use veritar_verify::{Outcome, Verification};
+use veritar_verify::Outcome;
 
 use crate::archive_report::ArchiveReport;
 use crate::cause::{deciding_finding, ranked};
@@ -123,13 +123,13 @@ pub(crate) fn write_report(out: &mut dyn TextWriter, report: &ArchiveReport, ver
 ///
 /// # Errors
 /// The output could not be written.
-pub fn write_text_without_verdict(out: &mut dyn TextWriter, outcome: &Verification, verbose: bool) -> io::Result<()> {
+pub fn write_text_without_verdict(out: &mut dyn TextWriter, outcome: &Outcome, verbose: bool) -> io::Result<()> {
     write_findings_and_facts(out, outcome, verbose)?;
     write_coverage(out, outcome, verbose)?;
     out.prose(&row_label("summary"), &verdict_reason(outcome))
 }
 
-fn write_findings_and_facts(out: &mut dyn TextWriter, outcome: &Verification, verbose: bool) -> io::Result<()> {
+fn write_findings_and_facts(out: &mut dyn TextWriter, outcome: &Outcome, verbose: bool) -> io::Result<()> {
     let mut findings: Vec<&Finding> = ranked(outcome).into_iter().map(|(finding, _)| finding).collect();
     // On a terminal, the first line and the advice at the end already say this.
     if out.is_short() && lacks_only_rules(outcome) {
@@ -156,7 +156,7 @@ fn write_findings_and_facts(out: &mut dyn TextWriter, outcome: &Verification, ve
 fn write_in_groups(
     out: &mut dyn TextWriter,
     mut findings: Vec<&Finding>,
-    outcome: &Verification,
+    outcome: &Outcome,
     verbose: bool,
 ) -> io::Result<()> {
     loop {
@@ -186,7 +186,7 @@ pub fn styled_verdict(overall: Overall) -> String {
 }
 
 /// Formats the numbers of errors and warnings for the first line of a report.
-pub(crate) fn count_problems(outcome: &Verification) -> String {
+pub(crate) fn count_problems(outcome: &Outcome) -> String {
     let error_count = outcome.count_findings(Severity::Error);
     let warning_count = outcome.count_findings(Severity::Warning);
 
@@ -250,7 +250,7 @@ fn severity_of_missing_rules(outcome: &Outcome) -> Option<Severity> {
 }
 
 /// The most severe finding, or what was checked if the archive passes.
-pub(crate) fn verdict_reason(outcome: &Verification) -> String {
+pub(crate) fn verdict_reason(outcome: &Outcome) -> String {
     if let Some(finding) = deciding_finding(outcome) {
         return format!("{}: {}", finding.code.id, escaped_message(&finding.summary()));
     }
@@ -258,8 +258,8 @@ pub(crate) fn verdict_reason(outcome: &Verification) -> String {
     let rules = match rule_sets.as_slice() {
         [] | [ARCHIVE_ONLY] if let Some(doubt) = doubt(outcome) => format!("archive {doubt}, completeness not checked"),
         [] if relies_on_receipt(outcome) => "archive intact as published, completeness not checked".to_owned(),
-        [] | [ARCHIVE_ONLY] if outcome.contents.required_paths > 0 => {
-            format!("archive intact, with {}", counted(outcome.contents.required_paths, "required path"))
+        [] | [ARCHIVE_ONLY] if outcome.required_paths > 0 => {
+            format!("archive intact, with {}", counted(outcome.required_paths, "required path"))
         }
         [] => "no rule set applied".to_owned(),
         [ARCHIVE_ONLY] => match checked_content(outcome) {
@@ -291,7 +291,7 @@ fn count_entries(count: u64) -> String {
 }
 
 /// Writes the table of facts that follows the first line of a report.
-fn write_facts(out: &mut dyn TextWriter, outcome: &Verification) -> io::Result<()> {
+fn write_facts(out: &mut dyn TextWriter, outcome: &Outcome) -> io::Result<()> {
     write_layer_facts(out, outcome)?;
     if let Some(parts) = describe_parts(outcome) {
         write_row(out, "parts", parts)?;
@@ -306,7 +306,7 @@ fn write_facts(out: &mut dyn TextWriter, outcome: &Verification) -> io::Result<(
     Ok(())
 }
 
-fn write_layer_facts(out: &mut dyn TextWriter, outcome: &Verification) -> io::Result<()> {
+fn write_layer_facts(out: &mut dyn TextWriter, outcome: &Outcome) -> io::Result<()> {
     for layer in &outcome.layers {
         // The innermost layer has no integrity status. Its row counts the members instead.
         let Some(integrity) = layer.integrity else {
@@ -324,8 +324,8 @@ fn write_layer_facts(out: &mut dyn TextWriter, outcome: &Verification) -> io::Re
 }
 
 /// Names the parts of a split archive, as in `3 parts (site.tar.aa to site.tar.ac)`.
-pub(crate) fn describe_parts(outcome: &Verification) -> Option<String> {
-    let parts = &outcome.contents.parts;
+pub(crate) fn describe_parts(outcome: &Outcome) -> Option<String> {
+    let parts = &outcome.parts;
     let names = match parts.as_slice() {
         [] => return None,
         [only] => only.clone(),
@@ -334,7 +334,7 @@ pub(crate) fn describe_parts(outcome: &Verification) -> Option<String> {
     Some(format!("{} ({})", counted(parts.len(), "part"), escaped_message(&names)))
 }
 
-fn write_size_and_digests(out: &mut dyn TextWriter, outcome: &Verification) -> io::Result<()> {
+fn write_size_and_digests(out: &mut dyn TextWriter, outcome: &Outcome) -> io::Result<()> {
     let size = human_bytes(outcome.bytes);
     let exact = if outcome.bytes < 1024 { String::new() } else { format!(" ({} bytes)", outcome.bytes) };
     write_row(out, "size", format!("{size}{exact}"))?;
@@ -344,7 +344,7 @@ fn write_size_and_digests(out: &mut dyn TextWriter, outcome: &Verification) -> i
     Ok(())
 }
 
-fn write_comparisons(out: &mut dyn TextWriter, outcome: &Verification) -> io::Result<()> {
+fn write_comparisons(out: &mut dyn TextWriter, outcome: &Outcome) -> io::Result<()> {
     for comparison in &outcome.compared {
         let result = if comparison.agrees.is_none() { "not compared: " } else { "" };
         let value = format!("{}: {result}{}", escaped(comparison.with.as_bytes()), comparison.meaning);
@@ -354,13 +354,13 @@ fn write_comparisons(out: &mut dyn TextWriter, outcome: &Verification) -> io::Re
 }
 
 /// Writes the digest of the content, and how much of the content could be checked.
-fn write_content_facts(out: &mut dyn TextWriter, outcome: &Verification) -> io::Result<()> {
+fn write_content_facts(out: &mut dyn TextWriter, outcome: &Outcome) -> io::Result<()> {
     if outcome.inventory.entries > 0
         && let Some(content) = outcome.content_hex()
     {
         write_row(out, "content", content)?;
     }
-    if let Some(counts) = outcome.contents.counts {
+    if let Some(counts) = outcome.content_counts() {
         let mut value = format!("the content of {}", counted(counts.checked, "file"));
         if counts.not_checked > 0 {
             let _ = write!(value, "; {} more could not be checked", counts.not_checked);
@@ -381,7 +381,7 @@ fn write_content_facts(out: &mut dyn TextWriter, outcome: &Verification) -> io::
     Ok(())
 }
 
-fn write_applied_rules(out: &mut dyn TextWriter, outcome: &Verification) -> io::Result<()> {
+fn write_applied_rules(out: &mut dyn TextWriter, outcome: &Outcome) -> io::Result<()> {
     for applied in &outcome.rules {
         let mut value = format!("{} ({})", applied.id, escaped(applied.title.as_bytes()));
         for (name, captured) in applied.captures.iter().filter(|(_, captured)| !captured.is_empty()) {
@@ -390,7 +390,7 @@ fn write_applied_rules(out: &mut dyn TextWriter, outcome: &Verification) -> io::
         let _ = write!(value, ": {}", escaped_message(&applied.why));
         out.prose(&row_label("rules"), &value)?;
     }
-    for rules in &outcome.contents.unapplied_rules {
+    for rules in &outcome.unapplied_rules {
         out.prose(&row_label("skipped"), &escaped_message(rules))?;
     }
     if let Some(result) = vendor_result(outcome) {
@@ -400,13 +400,13 @@ fn write_applied_rules(out: &mut dyn TextWriter, outcome: &Verification) -> io::
 }
 
 /// Whether the rules of a product apply. They verify the checksums that some of its files have.
-pub(crate) fn has_product_rules(outcome: &Verification) -> bool {
+pub(crate) fn has_product_rules(outcome: &Outcome) -> bool {
     outcome.rules.iter().any(|applied| applied.has_product_rules)
 }
 
 /// Whether a changed file could go unnoticed, because the tar has no outer layer with a checksum, no sidecar file to
 /// compare it with, and no checksum list that a rule requires or that has revealed a changed file.
-pub(crate) fn has_no_checksums(outcome: &Verification) -> bool {
+pub(crate) fn has_no_checksums(outcome: &Outcome) -> bool {
     let is_tar = outcome.packaging().container == Some(Container::Tar);
     let has_checksum_list = outcome.rules.iter().any(|applied| applied.compares_checksums);
     let has_found_change = outcome
@@ -421,7 +421,7 @@ pub(crate) fn has_no_checksums(outcome: &Verification) -> bool {
 }
 
 /// Writes which members hold private keys or tokens, because anyone who can read the archive obtains them.
-fn write_secrets(out: &mut dyn TextWriter, outcome: &Verification, verbose: bool) -> io::Result<()> {
+fn write_secrets(out: &mut dyn TextWriter, outcome: &Outcome, verbose: bool) -> io::Result<()> {
     let secrets = &outcome.secrets;
     if secrets.members == 0 {
         return Ok(());
@@ -462,17 +462,12 @@ fn describe_inventory(outcome: &Outcome) -> String {
 fn has_same_explanation(first: &Finding, second: &Finding) -> bool {
     let explanation = |finding: &Finding| (finding.severity, finding.code.id, finding.rule.clone());
     // The advice for the first member serves as an example of how to skip the others.
-    let [first_fix, second_fix] = [first, second].map(|finding| finding.fix().split("`--skip-content ").next());
+    let [first_fix, second_fix] = [first, second].map(|finding| finding.fix_with_remedy_as(""));
     explanation(first) == explanation(second) && (first.why(), first_fix) == (second.why(), second_fix)
 }
 
 /// Writes a group of findings that have the same explanation. The explanation is written once, after the first finding.
-fn write_findings(
-    out: &mut dyn TextWriter,
-    findings: &[&Finding],
-    outcome: &Verification,
-    verbose: bool,
-) -> io::Result<()> {
+fn write_findings(out: &mut dyn TextWriter, findings: &[&Finding], outcome: &Outcome, verbose: bool) -> io::Result<()> {
     let count = if verbose { findings.len() } else { MAX_ALIKE.min(findings.len()) };
     let (shown, more) = findings.split_at(count);
     for (index, finding) in shown.iter().enumerate() {
@@ -491,7 +486,7 @@ fn write_findings(
 
 /// Lists the data that this kind of backup never contains, and that must be restored from elsewhere. With `verbose`, it
 /// lists the coverage of all data.
-fn write_coverage(out: &mut dyn TextWriter, outcome: &Verification, verbose: bool) -> io::Result<()> {
+fn write_coverage(out: &mut dyn TextWriter, outcome: &Outcome, verbose: bool) -> io::Result<()> {
     let is_shown = |status| verbose || status == CoverageStatus::AbsentByDesign;
     let lines: Vec<_> = outcome.coverage.iter().filter(|line| is_shown(line.status)).collect();
     if lines.is_empty() {

@@ -5,13 +5,13 @@ use std::io;
 use veritar_core::code::{self, Severity};
 use veritar_core::{Area, Finding, escaped_message, is_salvageable};
 use veritar_rule::{RuleOrigin, VendorCheck, VendorResult};
-use veritar_verify::Verification;
+use veritar_verify::Outcome;
 
 use crate::prose::TextWriter;
 
 /// Returns the result as a phrase, unless the archive is of another product.
-pub(crate) fn vendor_result(outcome: &Verification) -> Option<String> {
-    let VendorCheck { rules, result } = outcome.contents.vendor_check.as_ref()?;
+pub(crate) fn vendor_result(outcome: &Outcome) -> Option<String> {
+    let VendorCheck { rules, result } = outcome.vendor_check.as_ref()?;
     let result = match result {
         VendorResult::Met => "is met".to_owned(),
         VendorResult::NotMet(reason) => format!("is not met: {}", escaped_message(reason)),
@@ -21,7 +21,7 @@ pub(crate) fn vendor_result(outcome: &Verification) -> Option<String> {
 }
 
 /// Writes the result and the command, for a report that has no labelled rows.
-pub(crate) fn write_vendor_check(out: &mut dyn TextWriter, outcome: &Verification) -> io::Result<()> {
+pub(crate) fn write_vendor_check(out: &mut dyn TextWriter, outcome: &Outcome) -> io::Result<()> {
     if let Some(result) = vendor_result(outcome) {
         out.prose("note: ", &result)?;
     }
@@ -44,8 +44,8 @@ fn is_beyond_placeholders(finding: &Finding) -> bool {
 }
 
 /// Writes how to apply only the vendor's check, if the archive meets it, but has missing or malformed members.
-pub(crate) fn write_vendor_command(out: &mut dyn TextWriter, outcome: &Verification) -> io::Result<()> {
-    let Some(VendorCheck { rules, result: VendorResult::Met }) = &outcome.contents.vendor_check else { return Ok(()) };
+pub(crate) fn write_vendor_command(out: &mut dyn TextWriter, outcome: &Outcome) -> io::Result<()> {
+    let Some(VendorCheck { rules, result: VendorResult::Met }) = &outcome.vendor_check else { return Ok(()) };
     // The vendor's check is no way around the user's own conditions.
     let mut errors = outcome.findings.iter().filter(|finding| finding.severity == Severity::Error);
     let fails_built_in_rules = errors.any(|error| match RuleOrigin::of(error.rule.as_deref()) {
@@ -64,7 +64,7 @@ pub(crate) fn write_vendor_command(out: &mut dyn TextWriter, outcome: &Verificat
              A backup of the images has docker/registry/v2.",
         )?;
     }
-    let Some(command) = outcome.contents.verify_command.clone() else {
+    let Some(command) = outcome.verify_command.clone() else {
         return out
             .prose("", &format!("To apply only the vendor's check, which proves much less, use `--rules {rules}`."));
     };

@@ -2,6 +2,8 @@
 
 use std::sync::{Arc, LazyLock};
 
+use veritar_core::known::rule_set;
+
 use crate::check;
 use crate::outline::Outline;
 use crate::parse::RuleSetResolver;
@@ -15,7 +17,7 @@ pub const RULE_TEMPLATE: &str = include_str!("rules/template.toml");
 pub const RULE_SCHEMA: &str = include_str!("rules/schema.json");
 
 /// The identifier of the rule set that checks the structure of an archive but requires no particular members.
-pub const ARCHIVE_ONLY: &str = "none";
+pub const ARCHIVE_ONLY: &str = rule_set::NONE;
 
 /// The rule sets with the checks from the vendor's manual. A report names the first one that an archive meets.
 pub(crate) const VENDOR_CHECKS: [&str; 3] = ["vendor-ucp", "vendor-dtr", "vendor-dtr-images"];
@@ -44,9 +46,8 @@ pub fn built_in_rules() -> &'static [Arc<RuleSet>] {
 
 /// Returns the rule sets for single files, such as SQL dumps. Such a file is treated as an archive with one member.
 pub fn single_file_rules() -> impl Iterator<Item = &'static Arc<RuleSet>> {
-    ["bbolt", "etcd-snapshot", "git-bundle", "postgres-custom", "redis", "sql-dump", "sqlite"]
-        .into_iter()
-        .filter_map(find_built_in)
+    let is_listed = |id: &str| veritar_probe::DATABASE_FORMATS.iter().any(|format| format.rule_sets.contains(&id));
+    built_in_rules().iter().filter(move |set| is_listed(set.id()))
 }
 
 /// Returns whether a built-in rule set exists for `product`.
@@ -139,4 +140,77 @@ pub(crate) fn file(id: &str) -> Option<(&'static str, &'static str)> {
 pub(crate) fn parse(id: &str, bases: RuleSetResolver<'_>) -> Option<Arc<RuleSetContent>> {
     let (name, text) = file(id)?;
     check::read(name, text, bases, &Problems::default()).map(Arc::new)
+}
+
+#[cfg(test)]
+mod tests {
+    use veritar_core::known::capture;
+
+    use super::*;
+
+    /// The captures that each rule file defines. Code reads some of them, and users find all in stored reports.
+    const CAPTURES: &[(&str, &[&str])] = &[
+        ("bbolt", &["writer", "named"]),
+        ("dtr-2.2", &["blob_table"]),
+        ("dtr", &["image_table", "tag_table", "version", "mode", "replica"]),
+        ("etcd-snapshot", &["writer", "keys", "node", "epoch"]),
+        ("git-bundle", &["prerequisites"]),
+        ("gitlab", &["version", "backup_id", "skipped", "installation"]),
+        ("hashicorp", &["index", "term"]),
+        ("home-assistant", &["protected", "version"]),
+        ("k0s", &["kind", "storage", "external_etcd", "kine", "time"]),
+        ("k3s", &["certificates", "store"]),
+        ("mke-4", &["version", "purpose"]),
+        ("msr-3", &["row_layout"]),
+        ("msr-4", &["token_key", "state", "database_directory", "database_transactions", "set"]),
+        ("mydumper", &["table_list"]),
+        ("oci-layout", &["reference", "name", "tag"]),
+        ("openshift-resources", &["revision"]),
+        ("openshift", &["date"]),
+        ("postgres-custom", &["database", "server_version"]),
+        ("postgres-data", &["state", "version", "page_checksums"]),
+        ("postgres-dump", &["database", "server_version"]),
+        ("redis", &["version"]),
+        ("registry", &["replica", "storage", "above"]),
+        ("sql-dump", &["program", "database", "server_version"]),
+        ("sqlite", &["tables", "rows"]),
+        (
+            "swarm-node",
+            &[
+                "cluster",
+                "node",
+                "role",
+                "cluster_ca",
+                "address",
+                "listen",
+                "manager_addresses",
+                "data_path_address",
+                "data_path_port",
+                "address_pools",
+                "subnet_size",
+                "locked",
+                "certificates",
+                "engine",
+                "host",
+                "epoch",
+                "zone",
+            ],
+        ),
+        ("ucp-3.2", &["etcd_live_keys", "epoch_ms", "orchestrator", "node"]),
+        ("ucp-volumes", &["node_volume", "kv_layout"]),
+        ("ucp", &["version", "cluster", "cluster_ca", "address", "ucp_port", "ucp_image"]),
+        ("velero", &["phase", "bucket_lists"]),
+    ];
+
+    #[test]
+    fn captures_keep_their_names() {
+        for (id, names) in CAPTURES {
+            let defined: Vec<&str> = find_built_in(id).unwrap().groups().collect();
+            assert!(names.iter().all(|name| defined.contains(name)), "{id} captures {defined:?}");
+        }
+        let is_listed = |name: &str| CAPTURES.iter().any(|(_, names)| names.contains(&name));
+        for name in built_in_rules().iter().flat_map(|set| set.groups()).chain(capture::ALL.iter().copied()) {
+            assert!(is_listed(name), "{name}");
+        }
+    }
 }

@@ -1,6 +1,7 @@
 //! The input and the result of an evaluation of rule sets.
 
 use veritar_core::Finding;
+use veritar_core::known::{Capture, CapturedValue};
 
 use crate::vendor_check::VendorCheck;
 
@@ -140,6 +141,14 @@ pub struct AppliedRuleSet {
     /// Whether the set compares the members with a checksum list.
     #[doc(hidden)]
     pub compares_checksums: bool,
+}
+
+impl AppliedRuleSet {
+    /// Returns a value that the rule set has captured.
+    #[doc(hidden)]
+    pub fn captured<V: CapturedValue + ?Sized>(&self, capture: Capture<V>) -> Option<V::Parsed<'_>> {
+        capture.find_in(self.captures.iter().map(|(name, value)| (name, value)))
+    }
 }
 
 /// A statement of a rule set on whether the archive contains a certain kind of the product's data.

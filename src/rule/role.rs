@@ -2,6 +2,7 @@
 
 use std::sync::Arc;
 
+use veritar_core::known::rule_set;
 use veritar_probe::fully_checked_file;
 
 use crate::catalog::{self, ARCHIVE_ONLY, VENDOR_CHECKS, find_built_in, single_file_rules};
@@ -156,7 +157,7 @@ impl RuleSet {
 
     /// Whether the set has veritar's rules for UCP or for the metadata of DTR.
     pub(crate) fn is_for_ucp_or_dtr(&self) -> bool {
-        self.lineage().any(|set| matches!(set.id(), "ucp" | "dtr"))
+        self.lineage().any(|set| matches!(set.id(), rule_set::UCP | rule_set::DTR))
     }
 
     /// Whether a rule has the probe for the format of the file at `path`, with options or severities of its own.

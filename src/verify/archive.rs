@@ -15,14 +15,15 @@ use veritar_io::{
     ArchivePath, BufferedSource, MappedFile, Object, ObjectUrl, ReaderStream, Source, modified_time, open_file,
 };
 
-use crate::backup_manifest::BackupManifest;
 use crate::compare::Record;
 use crate::digest::{ArchiveDigests, ArchiveHasher, hash_source_into};
 use crate::error::Error;
 use crate::member_list::ListTarget;
 use crate::options::ReadOptions;
 use crate::records::FolderChecksums;
+use crate::sidecar::backup_manifest::BackupManifest;
 use crate::split::SplitArchive;
+use crate::survey::SurveyRequest;
 
 /// An archive to read, together with its name in reports.
 pub struct Archive {
@@ -44,6 +45,9 @@ pub struct Archive {
     pub(crate) manifest: Option<BackupManifest>,
     pub(crate) has_write_ahead_log: bool,
     pub(crate) list_target: Option<Arc<dyn ListTarget>>,
+    /// The member to open at each level of nesting.
+    pub(crate) inside: Vec<Vec<u8>>,
+    pub(crate) survey: Box<SurveyRequest>,
 }
 
 enum Input {
@@ -106,6 +110,8 @@ impl Archive {
             manifest: None,
             has_write_ahead_log: false,
             list_target: None,
+            inside: Vec::new(),
+            survey: Box::default(),
         }
     }
 
@@ -188,6 +194,24 @@ impl Archive {
     #[must_use]
     pub fn from_source(name: &str, source: Box<dyn Source>) -> Self {
         Self::new(name.to_owned(), None, Input::Source(source))
+    }
+
+    /// Makes [`verify()`](crate::verify) check the archive that is stored as the member `path`, as `--inside` does.
+    /// Call it again for an archive inside that one.
+    ///
+    /// Only the innermost archive is checked against the rules. The outcome is that of the outermost archive that does
+    /// not pass, or else that of the innermost.
+    #[must_use]
+    pub fn at_member(mut self, path: impl Into<Vec<u8>>) -> Self {
+        self.inside.push(path.into());
+        self
+    }
+
+    /// Makes a verification collect what `survey` asks for.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn collecting(self, survey: SurveyRequest) -> Self {
+        Self { survey: Box::new(survey), ..self }
     }
 
     /// Stores the list of the members in `target`, if the archive turns out to be intact.

@@ -10,16 +10,15 @@ use tracing::debug;
 use veritar_core::{ArchiveCondition, SecretProvider};
 
 use crate::archive::Archive;
-use crate::conclusion::ReadArchive;
 use crate::error::Error;
-use crate::members::MemberDigest;
-use crate::nested::{OuterArchive, OuterArchives, OuterCheck, share_protection};
 use crate::options::VerifyOptions;
-use crate::outcome::Outcome;
+use crate::query::members::MemberDigest;
+use crate::read::nested::{OuterArchive, OuterArchives, OuterCheck, share_protection};
+use crate::read::verification::read_with_sidecars;
 use crate::recovery::{FirstPass, find_change};
-use crate::request::Request;
-use crate::result::Verification;
-use crate::verification::{MemberDigests, read_with_sidecars};
+use crate::survey::SurveyRequest;
+use crate::verdict::conclusion::ReadArchive;
+use crate::verdict::outcome::Outcome;
 use crate::verifier::Verified;
 
 /// Verifies `archive`. This reads every byte, checks every layer, and checks the members against the rules.
@@ -45,23 +44,12 @@ pub fn verify(
     options: &VerifyOptions,
     secrets: &mut dyn SecretProvider,
 ) -> Result<Outcome, Error> {
-    verify_with_facts(archive, Request::default(), options, secrets).map(Verification::into_outcome)
-}
-
-/// Like [`verify()`], but also returns what reports and comparisons with other backups need.
-///
-/// # Errors
-/// Fails if the archive cannot be read at all.
-pub fn verify_with_facts(
-    archive: impl Into<Archive>,
-    request: Request,
-    options: &VerifyOptions,
-    secrets: &mut dyn SecretProvider,
-) -> Result<Verification, Error> {
-    let archive = archive.into();
-    debug!("{}: verifying", archive.name());
-    let read = read_with_sidecars(archive, request, options, secrets, MemberDigests::Discard)?;
-    Ok(conclude_with_advice(read, options))
+    let mut archive = archive.into();
+    let (inside, survey) = (std::mem::take(&mut archive.inside), std::mem::take(&mut *archive.survey));
+    let levels = read_inside(archive, &inside, options, secrets, |innermost, secrets| {
+        read_with_sidecars(innermost.collecting(survey), options, secrets)
+    })?;
+    Ok(Outcome::deciding(levels))
 }
 
 /// Like [`verify()`], but also returns the [`hashes`](crate::ReadOptions::hashes) of all members, without reading the
@@ -74,38 +62,21 @@ pub fn verify_with_digests(
     options: &VerifyOptions,
     secrets: &mut dyn SecretProvider,
 ) -> Result<(Outcome, Vec<MemberDigest>), Error> {
-    let mut read = read_with_sidecars(archive.into(), Request::default(), options, secrets, MemberDigests::Keep)?;
-    let members = read.verified.as_mut().map(|verified| std::mem::take(&mut verified.members));
-    Ok((conclude_with_advice(read, options).into_outcome(), members.unwrap_or_default()))
+    let survey = SurveyRequest { wants_member_digests: true, ..SurveyRequest::default() };
+    let mut outcome = verify(archive.into().collecting(survey), options, secrets)?;
+    let members = std::mem::take(&mut outcome.member_digests);
+    Ok((outcome, members))
 }
 
-/// Verifies an archive that is nested in `archive`. `inside` lists the member to open at each level of nesting.
-///
-/// Only the innermost archive is checked against the rules. Returns the outcomes, outermost first, up to the first
-/// archive that could not be read or trusted.
-///
-/// # Errors
-/// Fails if one of the archives cannot be read at all.
-pub fn verify_inside(
-    archive: Archive,
-    request: Request,
-    inside: &[Vec<u8>],
-    options: &VerifyOptions,
-    secrets: &mut dyn SecretProvider,
-) -> Result<Vec<Verification>, Error> {
-    read_inside(archive, inside, options, secrets, |innermost, secrets| {
-        read_with_sidecars(innermost, request, options, secrets, MemberDigests::Discard)
-    })
-}
-
-/// Like [`verify_inside`], but `read` reads the innermost archive.
+/// Opens the member that `inside` names at each level of nesting, and lets `read` read the innermost archive. Returns
+/// the outcomes, outermost first, up to the first archive that could not be read or trusted.
 pub(crate) fn read_inside(
     archive: Archive,
     inside: &[Vec<u8>],
     options: &VerifyOptions,
     secrets: &mut dyn SecretProvider,
     read: impl FnOnce(Archive, &mut dyn SecretProvider) -> Result<ReadArchive, Error>,
-) -> Result<Vec<Verification>, Error> {
+) -> Result<Vec<Outcome>, Error> {
     debug!("{}: verifying", archive.name());
     let archive = if inside.is_empty() { archive } else { archive.with_sidecars(&options.read)? };
     // Only the outermost archive is a file with a location. The loop below takes the location in its first iteration,
@@ -132,8 +103,8 @@ pub(crate) fn read_inside(
         if let (Some(Ok(innermost)), Some(content)) = (&mut innermost, &content) {
             innermost.has_write_ahead_log = content.has_write_ahead_log;
         }
-        let verified =
-            content.map(|content| Verified { inventory: content.inventory, has_data: true, ..Verified::default() });
+        let verified = content
+            .map(|content| Box::new(Verified { inventory: content.inventory, has_data: true, ..Verified::default() }));
         let archive = ReadArchive {
             read_outcome: outcome,
             verified,
@@ -153,7 +124,7 @@ pub(crate) fn read_inside(
 
 /// Gives `read` its verdict. If the file has PAR2 files, further findings say whether it differs from them, and whether
 /// they can repair it.
-fn conclude_with_advice(mut read: ReadArchive, options: &VerifyOptions) -> Verification {
+fn conclude_with_advice(mut read: ReadArchive, options: &VerifyOptions) -> Outcome {
     let (files, location) = match (&read.split, read.location.take()) {
         (Some(split), _) => (split.paths_with_own_checksums(), None),
         (None, location) => (Vec::from_iter(location.clone()), location),
@@ -167,12 +138,12 @@ fn conclude_with_advice(mut read: ReadArchive, options: &VerifyOptions) -> Verif
     let condition = ArchiveCondition::of(&verification.findings);
     let first = FirstPass { has_own_checksum, compared: &verification.compared, condition };
     let change = find_change(&first, &files, &directories, &options.read);
-    verification.outcome.compared.extend(change.comparisons);
+    verification.compared.extend(change.comparisons);
     for finding in change.findings {
-        verification.outcome.add_finding(finding, options);
+        verification.add_finding(finding, options);
     }
     if let Some(location) = location {
-        crate::recovery::add_finding(&mut verification.outcome, &location, &records, &directories, options);
+        crate::recovery::add_finding(&mut verification, &location, &records, &directories, options);
     }
     log_result(&verification);
     verification

@@ -9,10 +9,10 @@ use veritar_core::SecretProvider;
 
 use crate::archive::Archive;
 use crate::error::Error;
-use crate::nested::{OuterArchive, OuterArchives, OuterCheck, share_protection};
 use crate::options::ReadOptions;
+use crate::read::nested::{OuterArchive, OuterArchives, OuterCheck, share_protection};
+use crate::read::settle::{ComparedRecords, Settled};
 use crate::recovery::{FirstPass, find_change};
-use crate::settle::{ComparedRecords, Settled};
 use crate::split::detached_signatures;
 
 /// The part of an archive that the answer of a command depends on.

@@ -9,6 +9,10 @@
 //!
 //! | part | main items | job |
 //! |---|---|---|
+//! | `read` | [`Unsettled`] | Reads an archive, a directory or an inner archive, and holds the results back. |
+//! | `sidecar` | [`BackupManifest`] | Adds the files next to an archive to its verification. |
+//! | `verdict` | [`Outcome`] | Collects and grades the findings, and decides. |
+//! | `query` | [`read_members`] | Gives commands and programs the members. |
 //! | `search` | [`FoundArchives`] | Finds the backups in directories and object stores. |
 //! | `records` | [`sidecar_records`] | Reads the receipts, checksum files and signatures next to an archive. |
 //! | `split` | [`Archive::at`] | Finds the parts that `split` has made of an archive. |
@@ -18,7 +22,7 @@
 //! | `directory_diff` | [`compare_directory`] | Finds the files of a directory that its backup lacks. |
 //! | [`document`] | [`document::MemberLine`] | Defines the JSON documents of listings, extractions and repairs. |
 //! | `extract` | [`extract()`] | Extracts an archive, and publishes the files only if it is intact. |
-//! | `parity`, `repair` | `write_parity`, `repair` | Write PAR2 files and repair archives (feature `parity`). |
+//! | `parity`, `repair` | `write_parity`, `repair` | Write PAR2 files and repair archives. |
 //!
 //! # Example
 //!
@@ -41,10 +45,10 @@
 //! # Design
 //!
 //! - The same data gets the same verdict wherever it is stored. A directory that a rule set recognises is converted
-//!   into a tar stream, which is verified like any archive (`directory.rs`). Sidecar files that belong to the backup
-//!   are read like further members (`sidecars.rs`). Every member is classified and checked like a separate file
+//!   into a tar stream, which is verified like any archive (`read/directory.rs`). Sidecar files that belong to the
+//!   backup are read like further members (`sidecar`). Every member is classified and checked like a separate file
 //!   (`content`), whether or not a rule describes it.
-//! - `grading.rs` is the one place that decides the final severity of a finding. No finding is removed.
+//! - `verdict/grading.rs` alone decides whether a finding counts, and with which severity.
 //! - The content digest covers the type, path, size, link target and content of every member. It does not depend on the
 //!   layers around them. MD5 and SHA-1 are only computed for listings, and are kept out of [`Digests`].
 //! - Hashing takes nine tenths of the time for a plain tar. Each byte is hashed twice: for the archive file, and for
@@ -54,63 +58,39 @@
 //! - A repaired archive is encrypted with the session key of the damaged one, because the certificates of its
 //!   recipients are rarely at hand during a restore.
 
-mod ambiguous_checksums;
 mod archive;
-mod backup_manifest;
-mod census;
-mod checked;
 mod compare;
-mod conclusion;
 mod content;
-mod digest;
 mod deep_search;
-mod directory;
+mod digest;
 mod directory_diff;
 pub mod document;
 mod duplicity;
 mod entry_points;
 mod error;
+mod exclusions;
 mod extract;
-mod facts;
-mod grading;
 mod inspection;
-mod member_content;
 mod member_list;
-mod members;
-mod nested;
-mod objects;
 mod options;
-mod outcome;
 mod parity;
+mod query;
 mod queue;
+mod read;
 mod reader;
 mod records;
 mod recovery;
 mod registry;
-mod policy;
-mod relaxed;
 mod repair;
-mod request;
-mod requested_files;
-mod result;
-mod salvaging;
 mod search;
-mod second_pass;
-mod secret_members;
-mod settle;
 mod severity_overrides;
-mod sidecars;
-mod similar_paths;
+mod sidecar;
 mod split;
 mod survey;
-mod unchanged;
-mod verification;
+mod verdict;
 mod verifier;
-mod without_rules;
-mod zip_copy;
 
 pub use archive::Archive;
-pub use backup_manifest::BackupManifest;
 pub use compare::members::{
     ComparedMember, Difference, DifferenceCounts, Differences, InvalidPattern, MemberComparison, NamePattern, Owner,
     PathFilter, Property, TooManyMembers,
@@ -131,23 +111,25 @@ pub use directory_diff::{
     AbsentFiles, Alignment, ArchivedMembers, BackupStart, DirectoryCounts, DirectoryDiff, DirectoryError,
     DirectoryOptions, FileDifference, FileState, NamedTime, StartClues, StartSource, TimeRange, compare_directory,
 };
-pub use entry_points::{verify, verify_inside, verify_with_digests, verify_with_facts};
+pub use entry_points::{verify, verify_with_digests};
 pub use error::{Damaged, Error};
+pub use exclusions::Exclusions;
 pub use extract::{ArchiveInput, ExtractError, ExtractOptions, Extraction, extract, extract_into, staging_for};
 pub use extract::{Salvage, SalvageRequest, Salvaged, SalvagedNames, extract_salvaged};
 pub use inspection::{Inspection, Reliance, inspect};
-pub use member_content::{Member, read_members};
 pub use member_list::{
     LIST_FORMAT, ListTarget, ListedFile, MemberTally, NameFilter, PendingList, SpooledMember, SpooledMembers,
     StoredList, StoredMember,
 };
-pub use members::{MemberDigest, MemberDigester, member_digests};
-pub use nested::OuterArchive;
 pub use options::{Progress, ReadOptions, VerifyOptions};
-pub use outcome::{Layer, MemberCounts, Outcome, SecretMember, Secrets, Verdict};
 pub use parity::{ParityLayout, Percent, write_parity};
-pub use policy::PolicyFindings;
+pub use query::member_content::{Member, read_members};
+pub use query::members::{MemberDigest, MemberDigester, member_digests};
+pub use query::similar_paths::SimilarPaths;
+pub use query::unchanged::WithUnchanged;
 pub use queue::{HashedContent, HashingPanicked, Job, MemberQueue, NoJob};
+pub use read::nested::OuterArchive;
+pub use read::settle::{ReadOutcome, Settled, Unsettled};
 pub use reader::{ArchiveReader, walk};
 pub use records::{
     FolderChecksums, RECORD_BYTES, absolute_paths, described_archive, par2_base, resolved_path, sidecar_receipt,
@@ -157,17 +139,14 @@ pub use repair::{
     RepairChange, RepairError, RepairRequest, Repaired, SalvageAssessment, UndoEvidence, assess_members,
     errors_in_file, repair, write_salvaged_tar,
 };
-pub use request::Request;
-pub use requested_files::requested_files_version;
-pub use result::{Contents, Verification};
-pub use search::{Exclusions, FileKinds, FoundArchives, HOLD_SUFFIX, has_archive_suffix};
-pub use settle::{ReadOutcome, Settled, Unsettled};
+pub use search::{FileKinds, FoundArchives, HOLD_SUFFIX, has_archive_suffix};
 pub use severity_overrides::{SeverityLocked, SeverityOverrides};
-pub use similar_paths::SimilarPaths;
+pub use sidecar::backup_manifest::BackupManifest;
+pub use sidecar::requested_files::requested_files_version;
 pub use split::are_separate_archives;
 pub use split::{paths_in_checksum_lists, records_in_shared_lists, sidecar_paths, sidecar_records};
 pub use survey::{BackupSurvey, ClusterObjects, Overview, RequiredPattern, SizedPath, SurveyRequest};
-pub use unchanged::WithUnchanged;
+pub use verdict::outcome::{Layer, MemberCounts, Outcome, SecretMember, Secrets, Verdict};
 pub use veritar_rule::{UnusedRuleFiles, is_built_in_product};
 
 // These types occur in the results of reading. They are re-exported so that `veritar_report` need not depend on the

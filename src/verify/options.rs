@@ -4,12 +4,15 @@ use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::sync::{Arc, Mutex, OnceLock, PoisonError};
 use std::time::{SystemTime, UNIX_EPOCH};
 
-use veritar_core::Limits;
-use veritar_envelope::TrustPolicy;
-use veritar_rule::{ARCHIVE_ONLY, RuleSelection, RuleSet, built_in_rules, candidate_rules, find_built_in};
+use veritar_core::{Limits, OpensslOptions};
+use veritar_envelope::{LayerOptions, TrustPolicy};
+use veritar_rule::{
+    ARCHIVE_ONLY, RequiredPattern, RuleSelection, RuleSet, built_in_rules, candidate_rules, find_built_in,
+};
 
 use crate::compare::members::PathFilter;
 use crate::digest::{ArchiveDigests, HashAlgorithms};
+use crate::exclusions::Exclusions;
 use crate::severity_overrides::SeverityOverrides;
 
 /// The options for reading an archive. By default, SHA-256 digests are computed, all processors are used, and the
@@ -20,6 +23,8 @@ pub struct ReadOptions {
     pub limits: Limits,
     /// Says whether unauthenticated content is accepted, and whose signatures are checked.
     pub trust: TrustPolicy,
+    /// The options of `openssl enc` that are tried in addition to the usual ones, as with `--openssl-enc`.
+    pub openssl_enc: Option<OpensslOptions>,
     /// The number of threads. With 1, all work is done in the caller's thread.
     pub threads: usize,
     /// The digests that `verify()` and `member_digests()` compute for every member. `walk()` computes none.
@@ -46,6 +51,7 @@ impl Default for ReadOptions {
         Self {
             limits: Limits::default(),
             trust: TrustPolicy::default(),
+            openssl_enc: None,
             threads: std::thread::available_parallelism().map_or(1, usize::from),
             hashes: HashAlgorithms::SHA256,
             archive_hashes: HashAlgorithms::SHA256,
@@ -63,6 +69,11 @@ impl ReadOptions {
     #[must_use]
     pub fn effective_restore_time(&self) -> Option<i64> {
         self.restore_time.or(self.now)
+    }
+
+    pub(crate) fn for_layers(&self, limits: &Limits) -> LayerOptions {
+        let Self { openssl_enc, threads, .. } = *self;
+        LayerOptions { limits: limits.clone(), trust: self.trust.clone(), openssl_enc, threads }
     }
 }
 
@@ -84,6 +95,11 @@ pub struct VerifyOptions {
     /// Selects the members whose content is checked. Databases, dumps and archives among them are checked even if no
     /// rule set describes them.
     pub judged_content: PathFilter,
+    /// The patterns that must each match a file with content, as with `--require`. To let them suffice for an archive
+    /// that no rules match, also call [`allow_unknown`](Self::allow_unknown).
+    pub required: Vec<RequiredPattern>,
+    /// The files to leave out if the backup is a directory, or when an audit searches one, as with `--exclude-path`.
+    pub exclusions: Arc<Exclusions>,
 }
 
 impl VerifyOptions {
@@ -118,6 +134,8 @@ impl Default for VerifyOptions {
             severities: SeverityOverrides::default(),
             previous_bytes: None,
             judged_content: PathFilter::default(),
+            required: Vec::new(),
+            exclusions: Arc::default(),
         }
     }
 }

@@ -13,7 +13,7 @@ use veritar_io::Source;
 use veritar_report::{ArchiveReport, archive_record};
 use veritar_testkit::products::images::{self, Blob, VOLUME, by_id, classic};
 use veritar_testkit::products::{Member, dtr, pack};
-use veritar_verify::{Archive, HashAlgorithms, Request, Verification, VerifyOptions, verify_with_facts};
+use veritar_verify::{Archive, HashAlgorithms, Outcome, VerifyOptions, verify};
 
 const METADATA: &str = "dtr-2026-11-20T0100.tar";
 const IMAGES: &str = "images-2026-11-20T0200.tar";
@@ -21,11 +21,10 @@ const IMAGES: &str = "images-2026-11-20T0200.tar";
 const EARLIER_IMAGES: &str = "images-2026-11-20T0000.tar";
 
 /// Verifies an archive as an audit does.
-fn verified(name: &str, source: Box<dyn Source>, options: VerifyOptions) -> Verification {
+fn verified(name: &str, source: Box<dyn Source>, options: VerifyOptions) -> Outcome {
     let mut options = options;
     options.read.blobs = true;
-    verify_with_facts(Archive::from_source(name, source), Request::default(), &options, &mut KnownSecrets::default())
-        .unwrap()
+    verify(Archive::from_source(name, source), &options, &mut KnownSecrets::default()).unwrap()
 }
 
 fn record(name: &str, members: &[Member]) -> Value {

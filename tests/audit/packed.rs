@@ -10,12 +10,12 @@ use veritar_audit::{AuditOptions, PackedRecords, audit, audit_document, summariz
 use veritar_core::code;
 use veritar_history::document::{ArchiveRecord, Blob, Finding, Overall, RegistryBlobs};
 use veritar_report::{ArchiveReport, archive_record};
-use veritar_verify::{Request, verify_with_facts};
+use veritar_verify::verify;
 
 fn record(name: &str) -> ArchiveRecord {
     let mut options = options(1);
     options.read.blobs = true;
-    let outcome = verify_with_facts(corpus().join(name), Request::default(), &options, &mut secrets()).unwrap();
+    let outcome = verify(corpus().join(name), &options, &mut secrets()).unwrap();
     archive_record(&ArchiveReport::Outcome(Box::new(outcome)), None)
 }
 

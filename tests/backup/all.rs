@@ -16,8 +16,8 @@ fn run_plan(machine: &Machine, plan: &str, args: &[&str]) -> Output {
 
 const COMMON: &str = "[common]\nto = \"ROOT/backups\"\npassphrase-file = [\"ROOT/passphrase\"]\nthreads = 2\n";
 const FIRST: &str =
-    "[[swarm]]\nname = \"first\"\nstop-command = \"stop\"\nstart-command = \"start\"\nprefix = \"swarm\"\n";
-const SECOND: &str = "[[swarm]]\nname = \"second\"\nlive = true\nleave-locked = false\n";
+    "[[swarm]]\narchive-name = \"first\"\nstop-command = \"stop\"\nstart-command = \"start\"\nprefix = \"swarm\"\n";
+const SECOND: &str = "[[swarm]]\narchive-name = \"second\"\nlive = true\nleave-locked = false\n";
 
 #[test]
 fn backups_run_in_the_order_of_the_plan() {
@@ -66,15 +66,15 @@ fn a_plan_can_set_keep_failed() {
 #[test]
 fn a_plan_can_set_keep_rules() {
     let machine = Machine::new();
-    let backup = "[[swarm]]\nlive = true\nleave-locked = false\nname = ";
+    let backup = "[[swarm]]\nlive = true\nleave-locked = false\narchive-name = ";
     let output = run_plan(&machine, &format!("{COMMON}{backup}\"a\"\n{backup}\"b\"\n{backup}\"c\"\n"), &[]);
     assert_eq!(output.status.code(), Some(0), "{}", text(&output));
-    let rules = "keep = 1\nkeep-daily = 1\nretry-lock = 5\n";
+    let rules = "keep-last = 1\nkeep-daily = 1\nretry-lock = 5\n";
     let output = run_plan(&machine, &format!("{COMMON}{rules}{backup}\"d\"\n"), &["--dry-run"]);
     let printed = text(&output);
     // The next archive takes the place of the newest one.
     assert!(printed.contains("/a.tar.gpg\n") && printed.contains("/c.tar.gpg\n"), "{printed}");
-    let output = run_plan(&machine, &format!("{COMMON}{rules}keep-days = 30\n{backup}\"d\"\n"), &[]);
+    let output = run_plan(&machine, &format!("{COMMON}{rules}keep-within = 30\n{backup}\"d\"\n"), &[]);
     assert!(!text(&output).contains("deleted") && machine.names().len() == 8, "{}", text(&output));
     let output = run_plan(&machine, &format!("{COMMON}{rules}{backup}\"e\"\n"), &[]);
     assert!(text(&output).contains("deleted"), "{}", text(&output));
@@ -104,7 +104,10 @@ fn an_invalid_plan_runs_nothing() {
         ("[swarm".to_owned(), "not TOML"),
         (format!("{COMMON}{FIRST}keep-failed = 0\n"), "'0' for '--keep-failed"),
         (format!("{COMMON}keep-failed = 2\n{FIRST}discard-failed = true\n"), "cannot be used with"),
-        (format!("{COMMON}{FIRST}keep = 1.5\n"), "invalid value for keep; use a string, integer, boolean or array"),
+        (
+            format!("{COMMON}{FIRST}keep-last = 1.5\n"),
+            "invalid value for keep-last; use a string, integer, boolean or array",
+        ),
     ] {
         let output = run_plan(&machine, &plan, &[]);
         assert_eq!(output.status.code(), Some(2), "{plan}: {}", text(&output));

@@ -131,8 +131,10 @@ fn a_record_of_an_earlier_release_has_the_same_packaging() {
 
         let mut record: ArchiveRecord = serde_json::from_value(report["archives"][0].clone()).unwrap();
         record.facts.as_mut().unwrap().packaging = None;
+        veritar_history::Stored::migrate(&mut record);
         assert_eq!(json!(record.packaging()), expected, "{pipeline}, without the field");
         record.facts = None;
+        veritar_history::Stored::migrate(&mut record);
         assert_eq!(json!(record.packaging()), expected, "{pipeline}, without facts");
     }
 }

@@ -617,7 +617,7 @@ fn the_command_line_finds_docker_in_path() {
     assert_eq!(list_members(&setup.target().join(&there[0]))[0], format!("{volume}/_data/"));
 
     fs::write(blob(&setup.data(&volume)), "rotten").unwrap();
-    let (code, output) = run(&setup.target(), &["--name", "rotten"]);
+    let (code, output) = run(&setup.target(), &["--archive-name", "rotten"]);
     assert_eq!(code, 1, "{output}");
     assert_eq!(file_names(&setup.target())[2..], ["rotten.tar.failed", "rotten.tar.failed.json"]);
 }
@@ -637,7 +637,7 @@ fn a_disk_error_while_writing_is_reported() {
     let back_up = |fault: &str| {
         let mut strace = wrapper("strace");
         strace.args(["-f", "-qq", "-o", "/dev/null", "-e", "trace=fdatasync", "-e", fault]);
-        strace.arg(veritar_path()).args(["backup", "images", "--unencrypted", "--name", "a"]);
+        strace.arg(veritar_path()).args(["backup", "images", "--unencrypted", "--archive-name", "a"]);
         strace.arg("--directory").arg(setup.data("images")).arg("--to").arg(setup.target()).output().unwrap()
     };
     let output = back_up("inject=fdatasync:error=EIO:when=1");

@@ -137,7 +137,8 @@ impl Site {
         let name = self.shell.ok("ls -t b/*.manifest.json").lines().next().unwrap().to_owned();
         let mut receipt: Value = serde_json::from_slice(&self.shell.read(&name)).unwrap();
         let baseline = receipt["baseline"].as_object_mut().unwrap();
-        assert!(baseline.remove("objects").is_some() && baseline.remove("backups_with_objects").is_some());
+        assert!(baseline.remove("backups_with_objects").is_some());
+        baseline["items"].as_object_mut().unwrap().retain(|_, item| item["item"].get("object").is_none());
         self.shell.write(&name, receipt.to_string().as_bytes());
     }
 }

@@ -372,7 +372,7 @@ fn command(setup: &Setup) -> std::process::Command {
 #[test]
 fn the_command_line_encrypts_and_publishes() {
     let setup = Setup::good();
-    let (code, stdout, stderr) = run(&setup, &["--compress", "gzip", "--name", "nightly"]);
+    let (code, stdout, stderr) = run(&setup, &["--compress", "gzip", "--archive-name", "nightly"]);
     assert_eq!(code, 0, "{stdout}{stderr}");
     assert_eq!(file_names(&setup.target()), ["nightly.tar.gz.gpg", "nightly.tar.gz.gpg.manifest.json"]);
     let archive = setup.target().join("nightly.tar.gz.gpg");
@@ -396,7 +396,7 @@ fn exit_codes_match_the_result() {
         ("head -c 400000 \"$here/good.tar\"; sleep 600", 4),
     ] {
         let setup = Setup::new(&cases(backup));
-        let (code, stdout, stderr) = run(&setup, &["--patience", "1"]);
+        let (code, stdout, stderr) = run(&setup, &["--stall-timeout", "1"]);
         assert_eq!(code, expected, "{backup}: {stdout}{stderr}");
         assert!(stdout.contains("not published"), "{stdout}");
         // If everything is still in the encryption buffer, only the receipt is kept.

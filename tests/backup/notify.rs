@@ -299,7 +299,8 @@ fn a_plan_is_reported_once() {
     let write = |more: &str| {
         let table = "[[swarm]]\nstop-command = \"stop\"\nstart-command = \"start\"\nprefix = \"swarm\"\n";
         let common = format!("[common]\nto = \"{root}/backups\"\npassphrase-file = \"{root}/passphrase\"\n");
-        std::fs::write(&plan, format!("{common}{table}name = \"a\"\n{table}name = \"b\"\n{more}")).unwrap();
+        std::fs::write(&plan, format!("{common}{table}archive-name = \"a\"\n{table}archive-name = \"b\"\n{more}"))
+            .unwrap();
     };
     let run = || {
         let mut command = machine.program();

@@ -167,12 +167,15 @@ fn backups_run_in_real_containers() {
         fs::set_permissions(folder.join(file), fs::Permissions::from_mode(0o600)).unwrap();
     }
 
-    let (code, output) = finish(veritar(&engine, folder, &["ucp", "--unencrypted", "--name", "one"]));
+    let (code, output) = finish(veritar(&engine, folder, &["ucp", "--unencrypted", "--archive-name", "one"]));
     assert_eq!(code, Some(0), "{output}");
     check_and_remove(folder, "good/ucp-mke-3.4.5.tar");
 
-    let (code, output) =
-        finish(veritar(&engine, folder, &["ucp", "--unencrypted", "--name", "two", "--via-folder", "output"]));
+    let (code, output) = finish(veritar(
+        &engine,
+        folder,
+        &["ucp", "--unencrypted", "--archive-name", "two", "--via-directory", "output"],
+    ));
     assert_eq!(code, Some(0), "{output}");
     check_and_remove(folder, "good/ucp-mke-3.4.5.tar");
     assert_eq!(fs::read_dir(folder.join("output")).unwrap().count(), 0);
@@ -181,14 +184,14 @@ fn backups_run_in_real_containers() {
     let (code, output) = finish(veritar(
         &engine,
         folder,
-        &["ucp", "--name", "three", "--encrypt-by-product", "--passphrase-file", "password"],
+        &["ucp", "--archive-name", "three", "--encrypt-by-product", "--passphrase-file", "password"],
     ));
     assert!(code != Some(0) && archives(folder).is_empty(), "{output}");
 
     let authority = root().join("tests/data/parts/pki/ucp-cluster-root-ca/cert.pem");
     let dtr = ["dtr", "--unencrypted", "--ucp-url", "ucp.example", "--ucp-username", "admin", "--ucp-ca"];
     for (password, wanted) in [("wrong", 4), ("password", 0)] {
-        let more = [authority.to_str().unwrap(), "--ucp-password-file", password, "--name", password];
+        let more = [authority.to_str().unwrap(), "--ucp-password-file", password, "--archive-name", password];
         let (code, output) = finish(veritar(&engine, folder, &[&dtr[..], &more].concat()));
         assert_eq!(code, Some(wanted), "{output}");
         assert_eq!(output.contains("UCP rejected the login"), wanted == 4, "{output}");
@@ -197,7 +200,7 @@ fn backups_run_in_real_containers() {
 
     // The engine kills a container that ignores SIGTERM, and removes it.
     import_image(&engine, folder, "mirantis/ucp:3.4.6", true).unwrap();
-    let child = veritar(&engine, folder, &["ucp", "--unencrypted", "--name", "five", "--ucp-version", "3.4.6"]);
+    let child = veritar(&engine, folder, &["ucp", "--unencrypted", "--archive-name", "five", "--ucp-version", "3.4.6"]);
     let begun = Instant::now();
     let is_there = || {
         engine

@@ -154,7 +154,7 @@ fn refused_runs_and_stopped_engines_are_shown() {
     refuse("--secret-key");
     let (code, out, _) = status();
     assert!(code == 1 && out.contains("no good backup") && out.contains("/nowhere"), "{out}");
-    assert_eq!(machine.backup(&["--name", "good"]).status.code(), Some(0));
+    assert_eq!(machine.backup(&["--archive-name", "good"]).status.code(), Some(0));
     let (code, out, _) = status();
     assert!(code == 0 && !out.contains("/nowhere"), "{out}");
     refuse("--secret-key");
@@ -164,7 +164,7 @@ fn refused_runs_and_stopped_engines_are_shown() {
     // The archive is good, and the engine is down.
     machine.script("start", "exit 1");
     machine.script("stop", "touch \"$ROOT/down\"");
-    assert_eq!(machine.backup(&["--name", "down"]).status.code(), Some(4));
+    assert_eq!(machine.backup(&["--archive-name", "down"]).status.code(), Some(4));
     let (code, out, _) = status();
     assert!(code == 1 && out.contains("its run ended with an error"), "{out}");
 }
@@ -172,9 +172,9 @@ fn refused_runs_and_stopped_engines_are_shown() {
 #[test]
 fn status_reads_what_backups_write() {
     let machine = Machine::new();
-    assert_eq!(machine.backup(&["--name", "good"]).status.code(), Some(0));
+    assert_eq!(machine.backup(&["--archive-name", "good"]).status.code(), Some(0));
     machine.spoil();
-    assert_eq!(machine.backup(&["--name", "bad"]).status.code(), Some(1));
+    assert_eq!(machine.backup(&["--archive-name", "bad"]).status.code(), Some(1));
     let (code, out, _) = run(&["status", machine.target().to_str().unwrap(), "--max-age", "1h", "--format", "json"]);
     let status: Value = serde_json::from_str(&out).unwrap();
     let series = &status["series"][0];

@@ -105,36 +105,32 @@ fn a_loss_names_the_archive_from_another_cluster() {
 }
 
 #[test]
-fn clusters_are_ignored_with_either_name_of_the_option() {
+fn clusters_can_be_ignored() {
     let directory = ready_cluster();
-    for option in ["--ignore-cluster", "--ignore"] {
-        let (_, report, _) = audit(&directory, &["--format", "json", option, CLUSTER]);
-        assert_eq!(serde_json::from_str::<Value>(&report).unwrap()["ignored"][0], CLUSTER);
+    let (_, report, _) = audit(&directory, &["--format", "json", "--ignore-cluster", CLUSTER]);
+    assert_eq!(serde_json::from_str::<Value>(&report).unwrap()["ignored"][0], CLUSTER);
 
-        let (exit, _, errors) = audit(&directory, &[option, "unknown"]);
-        assert_eq!(exit, 0);
-        assert!(errors.contains("warning") && errors.contains("--ignore-cluster unknown"), "{errors}");
-    }
+    let (exit, _, errors) = audit(&directory, &["--ignore-cluster", "unknown"]);
+    assert_eq!(exit, 0);
+    assert!(errors.contains("warning") && errors.contains("--ignore-cluster unknown"), "{errors}");
 }
 
 #[test]
-fn a_merge_waits_with_either_name_of_the_option() {
+fn a_merge_stops_waiting() {
     let (directory, results) = (ready_cluster(), scratch());
-    for option in ["--merge-timeout", "--wait"] {
-        let (exit, report, _) =
-            audit(&directory, &["--results", results.path().to_str().unwrap(), "--merge", option, "1s"]);
-        assert_eq!(exit, 4, "{report}");
-        assert!(report.contains("--merge-timeout"), "{report}");
-    }
+    let (exit, report, _) =
+        audit(&directory, &["--results", results.path().to_str().unwrap(), "--merge", "--merge-timeout", "1s"]);
+    assert_eq!(exit, 4, "{report}");
+    assert!(report.contains("--merge-timeout"), "{report}");
 }
 
 #[test]
-fn jobs_use_the_current_names_of_options() {
+fn jobs_pass_on_their_options() {
     let (exit, manifest, errors) =
-        run(&["job", "kubernetes", "/backups", "--results", "/results", "--ignore", "old", "--no-steps"]);
+        run(&["job", "kubernetes", "/backups", "--results", "/results", "--ignore-cluster", "old", "--no-steps"]);
 
     assert_eq!(exit, 0, "{errors}");
-    for (option, count) in [("--ignore-cluster", 2), ("--merge-timeout=12h", 1), ("--no-steps", 1), ("--wait", 0)] {
+    for (option, count) in [("--ignore-cluster", 2), ("--merge-timeout=12h", 1), ("--no-steps", 1)] {
         assert_eq!(manifest.matches(option).count(), count, "{option} in {manifest}");
     }
 }

@@ -60,7 +60,7 @@ fn durations_in_a_plan_have_optional_units() {
         common = { to = "to", unencrypted = true, path = "data" }
         command = [
             { name = "units", keep-within = "36h", retry-lock = "2h", stall-timeout = "10m" },
-            { name = "numbers", keep-days = 7, retry-lock = 0, stall-timeout = 600 },
+            { name = "numbers", keep-within = 7, retry-lock = 0, stall-timeout = 600 },
         ]"#;
     shell.write("plan.toml", plan.as_bytes());
     assert_eq!(json(&shell, "veritar backup all --plan plan.toml")["backups"].as_array().unwrap().len(), 2);
@@ -201,4 +201,25 @@ fn a_terminal_shows_nothing_twice() {
     for options in ["", "--quiet"] {
         assert_eq!(count(&format!("{BACKUP} --name app {options} -- sh fail.sh"), "denied"), 1, "{options}");
     }
+}
+
+#[test]
+fn a_plausible_name_of_an_option_leads_to_the_real_one() {
+    let shell = site();
+    for (typed, option) in [
+        ("prune b --keep 7", "--keep-last"),
+        ("prune b --keep-days 7", "--keep-within"),
+        ("audit b --wait 1h", "--merge-timeout"),
+        ("audit b --ignore x", "--ignore-cluster"),
+        ("diff a b --ignore mtime", "--ignore-property"),
+        ("verify b --exclude x", "--exclude-path"),
+        ("backup swarm --name x", "--archive-name"),
+        ("backup ucp --via-folder x", "--via-directory"),
+        ("backup dtr --patience 5", "--stall-timeout"),
+        ("backup ucp-api --wait 5", "--wait-for-backup"),
+    ] {
+        shell.fails(&format!("veritar {typed}"), 2, &[option]);
+    }
+    shell.write("plan.toml", b"[swarm]\nto = 'b'\npatience = 5\n");
+    shell.fails("veritar backup all --plan plan.toml", 2, &["stall-timeout"]);
 }

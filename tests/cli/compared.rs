@@ -408,7 +408,8 @@ fn rotten_bits_in_an_unencrypted_backup_are_found_by_its_receipt() {
     let machine = Machine::new();
     let mut backup = machine.program();
     backup.args(["backup", "swarm", "--prefix", "swarm", "--stop-command", "stop", "--start-command", "start"]);
-    let output = backup.args(["--unencrypted", "--name", "plain", "--to"]).arg(machine.target()).output().unwrap();
+    let output =
+        backup.args(["--unencrypted", "--archive-name", "plain", "--to"]).arg(machine.target()).output().unwrap();
     assert!(output.status.success(), "{}", String::from_utf8_lossy(&output.stderr));
     let archive = machine.target().join("plain.tar");
     let (code, report) = verify(&archive, &[]);

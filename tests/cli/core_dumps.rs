@@ -50,7 +50,7 @@ fn no_core_dump_is_written() {
         let folder = scratch();
         let mut command = with_core_dumps(folder.path());
         command.arg(veritar_path());
-        machine.arguments(&mut command, &["--name", "a"]);
+        machine.arguments(&mut command, &["--archive-name", "a"]);
         let child = command.spawn().unwrap();
         wait_for_file(&machine.root().join("begun"));
         let status = kill(child, signal);

@@ -269,7 +269,7 @@ fn listings_stand_for_their_archives() {
 #[test]
 fn receipts_and_reports_tell_whether_the_content_is_the_same() {
     let machine = Machine::new();
-    let printed = machine.backup(&["--name", "one"]);
+    let printed = machine.backup(&["--archive-name", "one"]);
     assert!(printed.status.success(), "{}", String::from_utf8_lossy(&printed.stderr));
     let file = |name: &str| machine.target().join(name).to_str().unwrap().to_owned();
     let (archive, receipt) = (file("one.tar.gpg"), file("one.tar.gpg.manifest.json"));

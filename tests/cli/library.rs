@@ -89,6 +89,59 @@ fn an_audit_has_the_report_of_the_command() {
     }
 }
 
+/// Returns the files of the corpus. The tests of the program give it no secret either.
+fn whole_corpus() -> Vec<String> {
+    let directories = ["good", "bad", "odd", "kept", "cluster"].map(|name| support::corpus().join(name));
+    let files = directories.iter().flat_map(|directory| directory.read_dir().unwrap());
+    files.map(|file| file.unwrap().path().to_str().unwrap().to_owned()).collect()
+}
+
+#[test]
+#[ignore = "nightly: reads the whole corpus four times"]
+fn the_library_and_the_command_agree_on_the_whole_corpus() {
+    let (paths, secrets) = (whole_corpus(), &mut KnownSecrets::default());
+    assert!(paths.len() > 300);
+    let mut different = Vec::new();
+    for path in paths.iter().filter(|path| !path.ends_with(".json")) {
+        let (mut verified, mut audited) = (Vec::new(), Vec::new());
+        if let Ok(report) = veritar::verify_with_report(path, &options(), secrets) {
+            report.write_json(&mut verified).unwrap();
+            different
+                .extend((without_times(&verified) != report_of(&["verify", path])).then(|| format!("verify {path}")));
+        }
+        veritar::audit([path], &AuditOptions::new(options()), secrets).unwrap().write_json(&mut audited).unwrap();
+        different.extend((without_times(&audited) != report_of(&["audit", path])).then(|| format!("audit {path}")));
+    }
+    assert!(different.is_empty(), "{different:#?}");
+}
+
+#[test]
+fn the_options_of_the_command_are_in_the_library() {
+    let shell = Shell::new(
+        "mkdir site; seq 900 > site/a; tar -czf site.tgz site; tar -czf outer.tgz site.tgz; head -c -4 outer.tgz > cut.tgz",
+    );
+    let verify = |name: &str, pattern: &str| {
+        let archive = veritar::Archive::at(shell.ok(&format!("printf %s $PWD/{name}")).as_ref()).at_member("site.tgz");
+        let options = VerifyOptions { required: vec![veritar::RequiredPattern::new(pattern).unwrap()], ..options() };
+        let outcome = veritar::verify(archive, &options.allow_unknown(), &mut KnownSecrets::default()).unwrap();
+        (outcome.verdict.to_string(), outcome.outer.len())
+    };
+    assert_eq!(verify("outer.tgz", "site/a"), ("pass".to_owned(), 1));
+    assert_eq!(verify("outer.tgz", "site/b"), ("fail".to_owned(), 1));
+    assert_eq!(verify("cut.tgz", "site/a"), ("fail".to_owned(), 0), "the damaged outer archive decides");
+}
+
+#[test]
+fn the_findings_of_an_audit_name_their_subject() {
+    let shell = Shell::new(SHELF);
+    let shelf = shell.ok("printf %s $PWD/b");
+    let audit = veritar::audit([&shelf], &AuditOptions::new(options()), &mut KnownSecrets::default()).unwrap();
+    let findings: Vec<_> = audit.series().iter().flat_map(|series| series.findings()).collect();
+    assert!(findings.iter().all(|finding| finding.subject.is_some()), "{findings:?}");
+    let failed = findings.iter().find(|finding| finding.code.id == "audit/newest-failed").unwrap();
+    assert_eq!(failed.subject, Some(veritar::Subject::Archive(format!("{shelf}/wiki-2026-11-20.tgz"))));
+}
+
 #[test]
 fn a_missing_directory_keeps_an_audit_from_being_ready() {
     let paths = [at("cluster"), at("unmounted")];

@@ -22,6 +22,7 @@ mod find;
 mod first_steps;
 mod help;
 mod job;
+mod later_formats;
 mod library;
 mod log;
 mod many;

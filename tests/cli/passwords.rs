@@ -200,7 +200,7 @@ fn retention_keeps_the_last_archive_of_an_earlier_password() {
     for producer in ["openssl enc -aes256 -pbkdf2 -pass file:other -in a.tar", "zip -qr -P $(cat other) - site"] {
         shell.ok("rm -rf b; mkdir b");
         let backup = format!(
-            "veritar backup command --name shop --to b --level full --keep 1 --passphrase-file pw --passphrase-file other -- {producer}"
+            "veritar backup command --name shop --to b --level full --keep-last 1 --passphrase-file pw --passphrase-file other -- {producer}"
         );
         let kept = ["old", "old", "new", "new"].map(|password| {
             shell.ok(&format!("echo {password} > other; sleep 1; {backup}"));

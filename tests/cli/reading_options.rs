@@ -231,12 +231,12 @@ fn csv_escapes_a_formula_after_white_space() {
 }
 
 #[test]
-fn diff_accepts_the_old_and_the_new_option_names() {
+fn diff_accepts_the_option_of_tar_for_exclusions() {
     let shell = backups();
     let diff = "veritar diff b/app-2026-12-02.tar.gz b/app-2026-12-03.tar.gz";
     assert_eq!(shell.run(diff).0, 1);
-    let with_new_names = shell.ok(&format!("{diff} --exclude-member '*.pdf' --ignore-property mtime"));
-    assert_eq!(shell.ok(&format!("{diff} --exclude '*.pdf' --ignore mtime")), with_new_names);
+    let with_own_name = shell.ok(&format!("{diff} --exclude-member '*.pdf' --ignore-property mtime"));
+    assert_eq!(shell.ok(&format!("{diff} --exclude '*.pdf' --ignore-property mtime")), with_own_name);
 }
 
 #[test]

@@ -109,7 +109,7 @@ impl Machine {
     pub fn arguments(&self, command: &mut Command, more: &[&str]) {
         command
             .args(["backup", "swarm", "--prefix", "swarm", "--stop-command", "stop", "--start-command", "start"])
-            .args(["--patience", "3", "--threads", "2", "--to"])
+            .args(["--stall-timeout", "3", "--threads", "2", "--to"])
             .arg(self.target())
             .arg("--passphrase-file")
             .arg(self.root().join("passphrase"))

@@ -3,7 +3,7 @@
 use std::path::PathBuf;
 use std::process::Output;
 
-use veritar_verify::{Archive, HashAlgorithms, Outcome, Request, Verification, verify_with_facts};
+use veritar_verify::{Archive, HashAlgorithms, Outcome, verify};
 
 use crate::databases::postgres_versions;
 use crate::launch::tool;
@@ -75,17 +75,13 @@ impl Server {
 
     /// Verifies an archive, with the manifest beside it.
     pub fn verify(&self, name: &str) -> Outcome {
-        self.verify_with_facts(name).outcome
-    }
-
-    pub fn verify_with_facts(&self, name: &str) -> Verification {
         let mut options = options(2);
         if !is_nightly() {
             // These archives have tens of megabytes, and no test looks at their digests.
             options.read.hashes = HashAlgorithms::NONE;
             options.read.archive_hashes = HashAlgorithms::NONE;
         }
-        verify_with_facts(Archive::at(&self.path(name)), Request::default(), &options, &mut secrets()).unwrap()
+        verify(Archive::at(&self.path(name)), &options, &mut secrets()).unwrap()
     }
 }
 

@@ -5,7 +5,7 @@
 use std::io;
 
 use veritar_core::{Depth, KnownSecrets, Limits};
-use veritar_envelope::{Format, Layer, LayerReport, OpenedLayer, TrustPolicy, open_layer, sniff};
+use veritar_envelope::{Format, Layer, LayerOptions, LayerReport, OpenedLayer, open_layer, sniff};
 use veritar_io::{Chunk, MemorySource, Source};
 
 /// The number of bytes that are needed to detect a compression format.
@@ -34,7 +34,7 @@ pub(super) fn decompress(
     depth: Depth,
     limits: &Limits,
 ) -> io::Result<Box<dyn Layer>> {
-    match open_layer(format, input, depth, limits, &TrustPolicy::default(), &mut KnownSecrets::default(), 1)? {
+    match open_layer(format, input, depth, &LayerOptions::within(limits), &mut KnownSecrets::default())? {
         OpenedLayer::Readable(content) => Ok(content),
         OpenedLayer::Unreadable(_) => Err(io::Error::other("a decompressor did not start; please report this")),
     }

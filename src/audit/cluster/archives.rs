@@ -36,7 +36,7 @@ pub(super) fn repeat_findings(kind: PartKind, record: &ArchiveRecord, records: &
         let problems = record.problems().filter(|finding| finding.severity == severity);
         let mut codes = BTreeSet::new();
         let shown = problems.enumerate().filter(|(count, finding)| is_repeated(finding, *count, &mut codes));
-        findings.extend(shown.map(|(_, finding)| repeated(finding, &subject)));
+        findings.extend(shown.map(|(_, finding)| repeated(finding, record, &subject)));
     }
 
     if let Some(copy) = records.iter().find(|other| is_encrypted_copy(other, record)) {

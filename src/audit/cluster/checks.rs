@@ -10,6 +10,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use jiff::SignedDuration;
 use veritar_core::code::{self, Code, Severity};
+use veritar_core::known::capture;
 use veritar_core::{Finding, Location, escaped_short, human_duration};
 use veritar_history::cluster::{AuditedArchive as _, PartKind};
 use veritar_history::document::{ArchiveRecord, Overall};
@@ -20,7 +21,7 @@ use super::clusters::Cluster;
 use super::copies::{AllCopies, prefer_intact_copies};
 use super::findings::SetFindings;
 use super::images;
-use super::parts::{CheckedPart, PartChecker, Standing};
+use super::parts::{CheckedPart, PartChecker, SpareRole};
 use super::restore::{RestoreChoice, choose_restore, is_other_cluster};
 use super::selection::Candidates;
 use super::spares::report_series;
@@ -29,10 +30,10 @@ use crate::alarms::is_alarming_in_audit;
 use crate::cluster::BackupSet;
 use crate::details::Details;
 use crate::options::AuditOptions;
-use crate::ordinary::{AllSeries, Job};
 use crate::part::{Part, PartStatus};
 use crate::readiness::readiness_of;
 use crate::run_warnings::run_warnings;
+use crate::series::{AllSeries, PartJob};
 
 /// No time zone is further from UTC than this.
 const MAX_ZONE_OFFSET: SignedDuration = SignedDuration::from_hours(14);
@@ -61,7 +62,7 @@ pub(crate) fn check_clusters(
 /// Selects the newest backup set of a cluster, checks it, and determines what to restore.
 fn check_cluster(
     cluster: &Cluster,
-    mut jobs: BTreeMap<PartKind, Vec<Job<'_>>>,
+    mut jobs: BTreeMap<PartKind, Vec<PartJob<'_>>>,
     checker: &PartChecker<'_>,
 ) -> BackupSet {
     let PartChecker { records, options, details, .. } = *checker;
@@ -116,7 +117,11 @@ fn check_cluster(
 }
 
 /// Sorts `archives` by their times in the series of `jobs`.
-fn oldest_first(archives: &[usize], jobs: &BTreeMap<PartKind, Vec<Job<'_>>>, records: &[ArchiveRecord]) -> Vec<usize> {
+fn oldest_first(
+    archives: &[usize],
+    jobs: &BTreeMap<PartKind, Vec<PartJob<'_>>>,
+    records: &[ArchiveRecord],
+) -> Vec<usize> {
     let members = jobs.values().flatten().flat_map(|job| &job.group.members);
     let times: BTreeMap<usize, _> =
         members.filter_map(|member| Some((member.file.index()?, member.start()?))).collect();
@@ -186,7 +191,7 @@ impl<'a> SetChecks<'a> {
     /// Returns the newest archive of each series of a part, if it passes and the set does not have it.
     fn unselected(&self, part: &Part) -> Vec<&'a ArchiveRecord> {
         let Some(checked) = self.checked(part.kind) else { return Vec::new() };
-        let spares = checked.spares.iter().filter(|spare| spare.standing != Standing::Retired);
+        let spares = checked.spares.iter().filter(|spare| spare.standing != SpareRole::Retired);
         let series = spares.map(|spare| &spare.series).chain([&checked.leading]);
         let newest = series.filter_map(|series| series.newest()).filter(|newest| newest.passes());
         let others = newest.filter_map(|newest| newest.record).filter(|index| Some(*index) != part.archive);
@@ -201,7 +206,9 @@ impl<'a> SetChecks<'a> {
         {
             message += &format!("; the last one, {}, was taken on {}", name(last), time.strftime("%Y-%m-%d"));
         }
-        Finding { why: Some(why_needed(kind).to_owned()), ..finding(&code::AUDIT_PART_MISSING, message) }
+        finding(&code::AUDIT_PART_MISSING, message)
+            .with_why(why_needed(kind))
+            .about(veritar_core::Subject::Part(kind.as_str()))
     }
 
     /// Repeats the warnings in the receipts of the `offered` archives, and in those of the newest ones.
@@ -221,7 +228,7 @@ impl<'a> SetChecks<'a> {
         let Some(check) = &self.options.vendor_check else { return };
         let message = format!("the vendor's check ({check}) cannot make a cluster ready");
         let fix = format!("Run the audit without `--rules {check}`.");
-        self.findings.push(Finding { fix: Some(fix), ..finding(&code::RULES_ONLY_VENDOR_CHECK, message) }, false);
+        self.findings.push(finding(&code::RULES_ONLY_VENDOR_CHECK, message).with_fix(fix), false);
     }
 
     /// Checks that all archives of the set that state a cluster come from the same one.
@@ -310,7 +317,7 @@ impl<'a> SetChecks<'a> {
     fn check_replica(&mut self) {
         let replica = |kind| {
             let part = self.parts.iter().find(|part| part.kind == kind)?;
-            self.record(part)?.captured("replica")
+            self.record(part)?.captured(capture::REPLICA)
         };
         if let (Some(metadata), Some(images)) = (replica(PartKind::Dtr), replica(PartKind::Images))
             && metadata != images

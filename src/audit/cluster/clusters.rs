@@ -18,7 +18,7 @@ use veritar_history::document::ArchiveRecord;
 use super::names::words;
 use super::registries;
 use crate::options::AuditOptions;
-use crate::ordinary::MAX_RUN_DURATION;
+use crate::series::MAX_RUN_DURATION;
 
 /// The archives of one cluster.
 #[derive(Debug, Default)]

@@ -11,9 +11,9 @@ use veritar_history::date_in;
 use veritar_history::document::{ArchiveRecord, Overall};
 
 use crate::older::{copy_warning, failure_note, unchecked_note};
-use crate::ordinary::{Job, Member};
 use crate::part::Part;
 use crate::record::has_verified_layer;
+use crate::series::{Member, PartJob};
 
 /// What the copies of an archive have in common, but not the backups of different runs or machines.
 #[derive(PartialEq, Eq, PartialOrd, Ord)]
@@ -101,7 +101,7 @@ impl AllCopies {
     }
 
     /// Removes the copies that are known to be damaged from the series of `job`.
-    pub(super) fn remove_damaged(&self, job: &mut Job<'_>) {
+    pub(super) fn remove_damaged(&self, job: &mut PartJob<'_>) {
         let damaged: BTreeSet<usize> = self.0.iter().flat_map(|copies| &copies.damaged).copied().collect();
         job.group.members.retain(|member| member.file.index().is_none_or(|index| !damaged.contains(&index)));
     }
@@ -126,7 +126,7 @@ fn without_encryption(name: &str) -> &str {
 }
 
 /// Lets an intact archive stand for its run in the series of `job`, by moving the copies that do not pass before it.
-pub(super) fn prefer_intact_copies(job: &mut Job<'_>) {
+pub(super) fn prefer_intact_copies(job: &mut PartJob<'_>) {
     let part = job.group.part;
     let is_good = |member: &Member<'_>| member.file.record().is_some_and(|own| own.is_intact() && own.part() == part);
     let members = &mut job.group.members;

@@ -6,8 +6,8 @@ use veritar_core::{Area, Finding};
 
 use crate::alarms::is_alarming_in_audit;
 use crate::options::AuditOptions;
-use crate::ordinary::stale::is_only_stale;
 use crate::readiness::{Readiness, readiness_of};
+use crate::series::stale::is_only_stale;
 
 #[derive(Default)]
 pub(super) struct SetFindings {

@@ -12,6 +12,7 @@
 
 use jiff::{SignedDuration, Timestamp};
 use veritar_core::code::{self, Code, Severity};
+use veritar_core::known::rule_set;
 use veritar_core::{Finding, Location, counted, escaped_message, escaped_short, hex, human_bytes};
 use veritar_history::Census;
 use veritar_history::cluster::registry_origin::{is_storage, is_undated_storage};
@@ -33,7 +34,7 @@ const MAX_CLOCK_DIFFERENCE: SignedDuration = SignedDuration::from_mins(10);
 const MAX_BACKUP_DURATION: SignedDuration = SignedDuration::from_hours(24);
 
 /// The rule sets for the versions of DTR whose tables veritar can read, which begin with 2.2.
-const READABLE_LAYOUTS: [&str; 4] = ["dtr-2.2", "dtr-2.9", "dtr-2.10", "msr-3"];
+const READABLE_LAYOUTS: [&str; 4] = [rule_set::DTR_2_2, rule_set::DTR_2_9, rule_set::DTR_2_10, rule_set::MSR_3];
 
 /// The tables of which at least one has a row if the registry has any image.
 const IMAGE_TABLES: [&str; 3] = ["repositories", "tags", "blobs"];

@@ -17,10 +17,10 @@ use super::images;
 use super::succession::{self, Runs, SAME_RUN};
 use crate::details::Details;
 use crate::options::AuditOptions;
-use crate::ordinary::Condition;
-use crate::ordinary::{AllSeries, Job, PartContext, Series, report_incomplete};
 use crate::part::{Part, PartStatus};
 use crate::readiness::{Readiness, readiness_of};
+use crate::series::Condition;
+use crate::series::{AllSeries, PartContext, PartJob, Series, report_incomplete};
 
 /// A job that runs less often still has its turn on one day.
 const MAX_TURN: SignedDuration = SignedDuration::from_hours(24);
@@ -46,12 +46,12 @@ impl CheckedPart {
 
 pub(super) struct Spare {
     pub(super) series: Series,
-    pub(super) standing: Standing,
+    pub(super) standing: SpareRole,
 }
 
 /// Determines how the findings of a spare affect the verdict.
 #[derive(Clone, Copy, PartialEq, Eq)]
-pub(super) enum Standing {
+pub(super) enum SpareRole {
     /// It has a table of its own, so its errors count.
     Stated,
     /// Its errors are warnings.
@@ -85,7 +85,7 @@ struct Claim {
 
 impl PartChecker<'_> {
     /// Returns the parts that have any backup, in the order of `jobs`.
-    pub(super) fn check(&self, jobs: BTreeMap<PartKind, Vec<Job<'_>>>, kinds: &[PartKind]) -> Vec<CheckedPart> {
+    pub(super) fn check(&self, jobs: BTreeMap<PartKind, Vec<PartJob<'_>>>, kinds: &[PartKind]) -> Vec<CheckedPart> {
         let jobs: BTreeMap<_, _> = jobs.into_iter().map(|(kind, jobs)| (kind, succession::join(jobs))).collect();
         let mut parts: Vec<CheckedPart> = Vec::new();
         for (kind, own_jobs) in &jobs {
@@ -130,28 +130,28 @@ impl PartChecker<'_> {
 struct PartJobs<'a> {
     checker: &'a PartChecker<'a>,
     kind: PartKind,
-    jobs: &'a [Job<'a>],
+    jobs: &'a [PartJob<'a>],
     runs: Vec<Runs>,
     /// The jobs of the metadata if this part is the images, and the other way round.
-    other_half: &'a [Job<'a>],
+    other_half: &'a [PartJob<'a>],
     whole_metadata: Option<&'a ArchiveRecord>,
     needs_metadata: bool,
 }
 
 impl PartJobs<'_> {
     fn check(&self) -> Option<CheckedPart> {
-        let as_leading = |position: usize| Some((position, self.check_job(position, Standing::Stated)?));
+        let as_leading = |position: usize| Some((position, self.check_job(position, SpareRole::Stated)?));
         let contenders = self.contenders().into_iter().filter_map(as_leading);
         let (leader, leading) = contenders.min_by_key(|(position, series)| self.claim(*position, series))?;
 
         let mut spares = Vec::with_capacity(self.jobs.len());
         for (position, job) in self.jobs.iter().enumerate().filter(|(position, _)| *position != leader) {
             let standing = if job.is_retired {
-                Standing::Retired
+                SpareRole::Retired
             } else if job.group.table.is_some() && !job.has_table_of(&self.jobs[leader]) {
-                Standing::Stated
+                SpareRole::Stated
             } else {
-                Standing::Optional
+                SpareRole::Optional
             };
             spares.extend(self.check_job(position, standing).map(|series| Spare { series, standing }));
         }
@@ -179,7 +179,7 @@ impl PartJobs<'_> {
     }
 
     /// Returns the time of the newest finished file of a job. A date in the future does not count.
-    fn last_attempt(&self, job: &Job<'_>) -> Option<Timestamp> {
+    fn last_attempt(&self, job: &PartJob<'_>) -> Option<Timestamp> {
         let now = self.checker.options.restore_time;
         let finished = job.group.members.iter().filter(|member| member.exists() && !member.file.is_being_written(now));
         let times = finished.filter_map(|member| Some(member.estimated_time()?.end));
@@ -202,11 +202,11 @@ impl PartJobs<'_> {
         self.needs_metadata && self.jobs[position].is_undated_storage()
     }
 
-    /// Checks the job at `position`. `--max-age` and a table's `max-age` only apply if it is [`Standing::Stated`].
-    fn check_job(&self, position: usize, standing: Standing) -> Option<Series> {
+    /// Checks the job at `position`. `--max-age` and a table's `max-age` only apply if it is [`SpareRole::Stated`].
+    fn check_job(&self, position: usize, standing: SpareRole) -> Option<Series> {
         let job = &self.jobs[position];
         let mut group = job.group.clone();
-        group.follows_own_schedule = standing != Standing::Stated && !self.checker.options.accepts_any_age();
+        group.follows_own_schedule = standing != SpareRole::Stated && !self.checker.options.accepts_any_age();
 
         // Only a job of the same table can meet the demands of that table.
         let can_stand_in =
@@ -232,7 +232,7 @@ impl PartJobs<'_> {
 }
 
 /// Whether the last backup that a job has made within `period` has an image that its first one lacks.
-fn has_gained_images(job: &Job<'_>, period: &Range<Timestamp>) -> bool {
+fn has_gained_images(job: &PartJob<'_>, period: &Range<Timestamp>) -> bool {
     let inside = job.group.members.iter().filter(|member| member.start().is_some_and(|time| period.contains(&time)));
     let intact = inside.filter_map(|member| member.file.record()).filter(|record| record.is_comparable());
     let mut lists = intact.filter_map(|record| record.blobs.as_ref());

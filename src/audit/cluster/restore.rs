@@ -3,6 +3,7 @@
 use std::collections::BTreeMap;
 
 use veritar_core::code::{self, Severity};
+use veritar_core::known::capture;
 use veritar_history::cluster::PartKind;
 use veritar_history::document::ArchiveRecord;
 
@@ -87,7 +88,7 @@ fn keep_first_cluster(mut parts: Vec<Part>, records: &[ArchiveRecord]) -> Vec<Pa
 /// certificate authority therefore count as one cluster.
 pub(super) fn is_other_cluster(first: &ArchiveRecord, other: &ArchiveRecord) -> bool {
     let has_other_id = first.cluster().zip(other.cluster()).is_some_and(|(first, other)| first != other);
-    let authority = first.captured("cluster_ca");
-    let has_same_authority = authority.is_some() && authority == other.captured("cluster_ca");
+    let authority = first.captured(capture::CLUSTER_CA);
+    let has_same_authority = authority.is_some() && authority == other.captured(capture::CLUSTER_CA);
     has_other_id && !has_same_authority
 }

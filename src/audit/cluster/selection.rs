@@ -15,10 +15,10 @@ use veritar_history::document::{ArchiveRecord, Overall};
 use veritar_history::{AgeLimit, AgeOrigin};
 use veritar_steps::flaws;
 
-use super::parts::{CheckedPart, Standing};
+use super::parts::{CheckedPart, SpareRole};
 use crate::options::AuditOptions;
-use crate::ordinary::{MAX_RUN_DURATION, Series, is_in_future};
 use crate::part::{Part, PartStatus};
+use crate::series::{MAX_RUN_DURATION, Series, is_in_future};
 
 /// The maximum number of earlier sets to try, so that thousands of archives cause no noticeable delay.
 const MAX_EARLIER_SETS: usize = 1000;
@@ -91,7 +91,7 @@ impl<'a> Candidates<'a> {
     }
 
     /// `standing` is `None` for the leading series.
-    fn add_series(&mut self, part: &CheckedPart, series: &Series, standing: Option<Standing>) {
+    fn add_series(&mut self, part: &CheckedPart, series: &Series, standing: Option<SpareRole>) {
         let is_leading = standing.is_none();
         let newest = series.newest().and_then(|newest| newest.record);
         for (position, backup) in series.backups.iter().enumerate().filter(|(_, backup)| !backup.is_deleted) {
@@ -111,7 +111,7 @@ impl<'a> Candidates<'a> {
                 is_stated,
                 is_in_future: is_in_future(backup, self.options),
                 is_timeless: part.is_timeless && is_newest_of_leading,
-                is_doubtful: series.doubtful.contains(&index) || standing == Some(Standing::Retired),
+                is_doubtful: series.doubtful.contains(&index) || standing == Some(SpareRole::Retired),
                 rank: Rank { is_newest_of_leading, time: backup.start(), is_leading, position },
             });
         }

@@ -4,6 +4,7 @@ use std::collections::BTreeSet;
 
 use jiff::Timestamp;
 use veritar_core::code::{self, Severity};
+use veritar_core::known::recorded;
 use veritar_core::{Finding, escaped_short};
 use veritar_history::cluster::{AuditedArchive as _, PartKind};
 use veritar_history::document::{ArchiveRecord, Overall};
@@ -194,7 +195,7 @@ impl BackupSet {
     fn origin_with(&self, records: &[ArchiveRecord], introduction: fn(usize) -> &'static str) -> String {
         let archives =
             || self.history.iter().filter_map(|index| records.get(*index)).filter(|record| !record.is_deleted);
-        let hosts: BTreeSet<&str> = archives().filter_map(|record| record.recorded("host")).collect();
+        let hosts: BTreeSet<&str> = archives().filter_map(|record| record.recorded(recorded::HOST)).collect();
         let directories: BTreeSet<&str> =
             archives().map(ArchiveRecord::directory).filter(|directory| !directory.is_empty()).collect();
         let list = |names: &BTreeSet<&str>| {

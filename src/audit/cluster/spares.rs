@@ -4,12 +4,12 @@ use veritar_core::code::{self, Code, Severity};
 use veritar_core::{Finding, FindingKind, base_name_str, escaped_short};
 
 use super::findings::SetFindings;
-use super::parts::{CheckedPart, Spare, Standing};
+use super::parts::{CheckedPart, Spare, SpareRole};
 use crate::alarms::is_alarming_in_audit;
 use crate::older::{copy_warning, is_about_older_backup};
 use crate::options::AuditOptions;
-use crate::ordinary::{Condition, Series, how_to_ignore};
 use crate::part::{Part, PartStatus};
+use crate::series::{Condition, Series, how_to_ignore};
 
 /// The codes which say that the newest backup of a series does not pass.
 const FAILURE_CODES: [&Code; 2] = [&code::AUDIT_NEWER_DAMAGED, &code::AUDIT_NEWER_UNDECIDED];
@@ -23,7 +23,7 @@ pub(super) fn report_series(checked: &CheckedPart, part: &Part, options: &AuditO
             findings.push(titled(finding.clone(), checked), !is_routine && is_alarming_in_audit(finding, lowered));
         }
     }
-    for spare in checked.spares.iter().filter(|spare| spare.standing != Standing::Retired) {
+    for spare in checked.spares.iter().filter(|spare| spare.standing != SpareRole::Retired) {
         report_spare(spare, checked, options, findings);
     }
 }
@@ -58,7 +58,7 @@ fn report_spare(spare: &Spare, part: &CheckedPart, options: &AuditOptions, findi
     let options = options.for_series(series.table.as_ref());
     for (original, is_routine) in own_findings(series) {
         let mut finding = original.clone();
-        if spare.standing == Standing::Optional {
+        if spare.standing == SpareRole::Optional {
             // A copy has the same losses as its original. Archives are not late if the storage has replaced them.
             let is_known = |known: &Finding| (known.code, &known.message) == (finding.code, &finding.message);
             let is_replaced = part.is_timeless && finding.kind() == FindingKind::Late;
@@ -72,7 +72,7 @@ fn report_spare(spare: &Spare, part: &CheckedPart, options: &AuditOptions, findi
 
         let mut is_alarm = !is_routine && is_alarming_in_audit(&finding, &options.lowered);
         let is_demanded = options.severities.get(finding.code) == Some(Severity::Error);
-        if spare.standing == Standing::Optional && finding.severity == Severity::Error && !is_demanded {
+        if spare.standing == SpareRole::Optional && finding.severity == Severity::Error && !is_demanded {
             finding.severity = Severity::Warning;
             is_alarm = true;
         }
@@ -81,7 +81,7 @@ fn report_spare(spare: &Spare, part: &CheckedPart, options: &AuditOptions, findi
         }
         if finding.kind() == FindingKind::Late || FAILURE_CODES.contains(&finding.code) {
             // The table of an optional spare is also that of the leading series.
-            let own_table = series.table.as_ref().filter(|_| spare.standing == Standing::Stated);
+            let own_table = series.table.as_ref().filter(|_| spare.standing == SpareRole::Stated);
             finding.why =
                 Some("The cluster is restored from another series, but could not fall back on this one.".into());
             finding.fix = Some(format!("{} {}", finding.fix(), how_to_ignore(&series.name, own_table)));
@@ -93,13 +93,13 @@ fn report_spare(spare: &Spare, part: &CheckedPart, options: &AuditOptions, findi
 /// Gives the failure of a spare's newest backup the code that fits it best.
 fn describe_failure(failure: Finding, spare: &Spare, leading: &Series) -> Finding {
     let Some(newest) = spare.series.newest() else { return failure };
-    if spare.standing == Standing::Stated {
+    if spare.standing == SpareRole::Stated {
         if spare.series.existing().any(|backup| backup.passes()) {
             return failure;
         }
         let is_damaged = *failure.code == code::AUDIT_NEWER_DAMAGED;
         let code = if is_damaged { &code::AUDIT_PART_DAMAGED } else { &code::AUDIT_PART_UNREADABLE };
-        return Finding { code, severity: Severity::Error, ..failure };
+        return failure.with_code(code).with_severity(Severity::Error);
     }
 
     let is_copy = leading.newest().is_some_and(|original| base_name_str(&original.path) == base_name_str(&newest.path));

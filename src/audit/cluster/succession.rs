@@ -6,7 +6,7 @@
 use jiff::{SignedDuration, Timestamp};
 use veritar_history::cluster::AuditedArchive as _;
 
-use crate::ordinary::{Job, MAX_RUN_DURATION, Member};
+use crate::series::{MAX_RUN_DURATION, Member, PartJob};
 
 /// Backups that are closer than this are attempts or copies of one run.
 pub(super) const SAME_RUN: SignedDuration = SignedDuration::from_mins(10);
@@ -23,7 +23,7 @@ pub(super) struct Runs {
 }
 
 impl Runs {
-    pub(super) fn of(job: &Job<'_>) -> Self {
+    pub(super) fn of(job: &PartJob<'_>) -> Self {
         let mut times: Vec<Timestamp> = job.group.members.iter().filter_map(Member::end).collect();
         times.sort_unstable();
         times.dedup_by(|later, first| later.duration_since(*first) < SAME_RUN);
@@ -68,7 +68,7 @@ impl Runs {
 }
 
 struct TimedJob<'a> {
-    job: Job<'a>,
+    job: PartJob<'a>,
     runs: Runs,
 }
 
@@ -101,7 +101,7 @@ impl TimedJob<'_> {
 }
 
 /// Returns the jobs of one part, after joining those that do not run side by side.
-pub(super) fn join(jobs: Vec<Job<'_>>) -> Vec<Job<'_>> {
+pub(super) fn join(jobs: Vec<PartJob<'_>>) -> Vec<PartJob<'_>> {
     let mut all: Vec<TimedJob<'_>> = jobs.into_iter().map(|job| TimedJob { runs: Runs::of(&job), job }).collect();
     all.sort_by_key(|timed| timed.runs.times.first().copied());
     let stay_alone: Vec<bool> = (0..all.len()).map(|position| stays_alone(position, &all)).collect();

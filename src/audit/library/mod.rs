@@ -1,19 +1,19 @@
-//! Runs audits for programs that use the library. Everything that is public here stays for good.
+//! Runs audits for programs that use the library.
 
 mod options;
 mod result;
 
 use std::io;
+use std::ops::ControlFlow;
 use std::path::Path;
 use std::sync::Arc;
-use std::time::Instant;
 
 use veritar_core::SecretProvider;
 use veritar_io::ArchivePath;
-use veritar_verify::{Archive, Error, Exclusions, FolderChecksums, FoundArchives, SurveyRequest, verify_with_facts};
+use veritar_verify::{Error, FoundArchives};
 
 use crate::collection::{AuditSources, BackupCollection};
-use crate::verification::{record_attempt, survey_for_steps};
+use crate::reading::{AuditAttempt, AuditRun, Batch};
 
 pub use crate::readiness::Readiness;
 pub use options::{AuditOptions, ClusterPart};
@@ -46,35 +46,29 @@ pub fn audit(
     secrets: &mut dyn SecretProvider,
 ) -> Result<Audit, Error> {
     let named: Vec<ArchivePath> = paths.into_iter().map(|path| location_of(path.as_ref())).collect();
-    audit_locations(&named, options, secrets)
-}
+    let (mut verifying, auditing) = options.resolve();
+    let exclusions = (*verifying.exclusions).clone().below(&named);
+    let found = FoundArchives::new(exclusions, &verifying.rules).checking_all_layers().at(&named);
+    verifying.exclusions = Arc::clone(found.exclusions());
+    let mut collection = BackupCollection::new(&named, found, auditing);
+    let (archives, held_lists) = (collection.found().paths.clone(), collection.held_lists());
 
-fn location_of(path: &Path) -> ArchivePath {
-    path.to_str().map_or_else(|| path.into(), ArchivePath::from_report_source)
-}
-
-fn audit_locations(
-    named: &[ArchivePath],
-    options: &AuditOptions,
-    secrets: &mut dyn SecretProvider,
-) -> Result<Audit, Error> {
-    let (verifying, auditing) = options.resolve();
-    let found = FoundArchives::new(Exclusions::default(), &verifying.rules).checking_all_layers().at(named);
-    let mut collection = BackupCollection::new(named, found, auditing);
-    let held_lists = collection.held_lists();
-    let checksums = Arc::<FolderChecksums>::default();
-    checksums.search_up_to(named);
-
-    for (position, path) in collection.found().paths.clone().iter().enumerate() {
-        let survey = SurveyRequest { profile: Some(Vec::new()), ..survey_for_steps() };
-        let archive = Archive::of(path).sharing(&checksums).listed_in(held_lists.target(path));
-        let started = Instant::now();
-        let result = verify_with_facts(archive, survey.into(), &verifying, secrets);
-        if let Err(error @ Error::Secret(_)) = result {
-            return Err(error);
-        }
-        let (record, _) = record_attempt(path, result.map(Some), started.elapsed());
-        collection.add(position, record);
+    let mut secret_error = None;
+    std::thread::scope(|scope| {
+        let run = AuditRun::new(Batch::new(verifying, secrets)).below(&named);
+        Arc::new(run.comparing_files(Vec::new(), held_lists.clone())).verify(&archives, &scope, |position, attempt| {
+            if let AuditAttempt::NoSecret(_, error) = attempt {
+                secret_error = Some(error);
+                return ControlFlow::Break(());
+            }
+            if let Some(record) = attempt.into_record() {
+                collection.add(position, record);
+            }
+            ControlFlow::Continue(())
+        });
+    });
+    if let Some(error) = secret_error {
+        return Err(error);
     }
 
     let members = &|archive: &ArchivePath| held_lists.members(archive);
@@ -82,4 +76,8 @@ fn audit_locations(
         Ok(audited) => Ok(Audit::new(audited)),
         Err(error) => Err(Error::Input { archive: "the results".to_owned(), error: io::Error::other(error) }),
     }
+}
+
+fn location_of(path: &Path) -> ArchivePath {
+    path.to_str().map_or_else(|| path.into(), ArchivePath::from_report_source)
 }

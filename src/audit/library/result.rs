@@ -3,7 +3,7 @@
 use std::fmt;
 use std::io::{self, Write};
 
-use veritar_core::Finding;
+use veritar_core::{Finding, Subject};
 use veritar_history::document::ArchiveRecord;
 use veritar_report::write_json_pretty;
 use veritar_steps::{DatabaseNames, Step};
@@ -11,8 +11,8 @@ use veritar_steps::{DatabaseNames, Step};
 use crate::cluster::BackupSet;
 use crate::collection::AuditedBackups;
 use crate::readiness::Readiness;
+use crate::reading::may_change_on_retry;
 use crate::render::{self, audit_document};
-use crate::verification::may_change_on_retry;
 
 /// The result of [`audit()`](super::audit).
 pub struct Audit {
@@ -47,7 +47,7 @@ impl Audit {
             series.push(AuditSubject {
                 name: listed.name.clone(),
                 verdict: listed.verdict,
-                findings: listed.findings().cloned().collect(),
+                findings: listed.findings().map(|finding| about_series(finding, &listed.name)).collect(),
                 archives: listed.restored().map(|backup| backup.path.clone()).collect(),
                 steps: RestoreStep::all(listed.steps(records, &audit.options.series, &mut names)),
             });
@@ -103,6 +103,12 @@ impl Audit {
     }
 }
 
+/// A finding that is about no single archive is about its whole series.
+fn about_series(finding: &Finding, series: &str) -> Finding {
+    let subject = finding.subject.clone().unwrap_or_else(|| Subject::Series(series.to_owned()));
+    finding.clone().about(subject)
+}
+
 impl fmt::Debug for Audit {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.debug_struct("Audit")
@@ -138,7 +144,7 @@ impl AuditSubject {
         self.verdict
     }
 
-    /// Returns the errors, warnings and notes. Those about an archive name it in their message.
+    /// Returns the errors, warnings and notes. Their [`subject`](Finding::subject) says what each is about.
     #[must_use]
     pub fn findings(&self) -> &[Finding] {
         &self.findings

@@ -14,9 +14,9 @@ use veritar_steps::{DatabaseNames, Step};
 
 use super::series_json::SeriesDocument;
 use crate::assessment::Audit;
-use crate::ordinary::SeriesAudit;
 use crate::packed::PackedRecords;
 use crate::readiness::Readiness;
+use crate::series::SeriesAudit;
 
 /// The readiness of clusters and other series of backups for a restore.
 #[derive(Debug, Serialize, JsonSchema)]
@@ -83,7 +83,7 @@ impl<'a> AuditDocument<'a> {
         }
         let of_series = self.series.iter_mut().flat_map(|series| &mut series.findings);
         for finding in self.sets.iter_mut().flat_map(|set| &mut set.findings).chain(of_series) {
-            finding.rank = Some(Rank::of(finding));
+            finding.rank = Some(Rank::of(&(&*finding).into()));
         }
         self
     }

@@ -10,9 +10,9 @@ use veritar_steps::DatabaseNames;
 
 use super::RestoreStep;
 use crate::assessment::Audit;
-use crate::ordinary::Series;
-use crate::ordinary::SeriesContents;
-use crate::ordinary::{Backup, Condition};
+use crate::series::Series;
+use crate::series::SeriesContents;
+use crate::series::{Backup, Condition};
 
 /// A series of backups that belongs to no cluster.
 #[derive(Debug, Serialize, JsonSchema)]

@@ -104,7 +104,7 @@ impl IntactFile {
              {algorithm}:{first}` to `veritar verify` or `veritar repair`. If the file was replaced on purpose, run \
              `touch` on it."
         );
-        Some(Finding { fix: Some(fix), ..Finding::new(&code::SOURCE_DIGEST, Location::whole(), message) })
+        Some(Finding::new(&code::SOURCE_DIGEST, Location::whole(), message).with_fix(fix))
     }
 }
 
@@ -135,13 +135,15 @@ impl IntactFiles {
     fn read(storage: &ResultStorage) -> BTreeMap<(u64, String), IntactFile> {
         #[derive(Deserialize)]
         struct Entry {
+            #[serde(default, rename = "schema")]
+            _schema: veritar_history::Schema,
             intact: IntactFile,
         }
 
         let mut names = storage.names().unwrap_or_default();
         names.retain(|name| name.ends_with(".json"));
         let files = map_in_parallel(&names, PARALLEL_REQUESTS, |name| {
-            let Entry { intact } = serde_json::from_slice(&storage.read(name).ok()??).ok()?;
+            let Entry { intact, .. } = serde_json::from_slice(&storage.read(name).ok()??).ok()?;
             Some(((intact.inode?, intact.stamp.clone()?), intact))
         });
         files.into_iter().flatten().collect()
@@ -150,7 +152,7 @@ impl IntactFiles {
 
 /// Returns the digest that `archive` had, if an audit has found that it has decayed.
 pub(super) fn digest_before_decay(storage: &ResultStorage, archive: &ArchivePath) -> Option<Record> {
-    let entry: ResultEntry = serde_json::from_slice(&storage.read(&entry_name(archive)).ok()??).ok()?;
+    let entry: ResultEntry = veritar_history::load(&storage.read(&entry_name(archive)).ok()??).ok()?;
     let day = entry.archive?.last_intact?.strftime("%F");
     let intact = entry.intact.filter(|intact| intact.stamp == write_stamp(archive))?;
     let (algorithm, digest) = intact.digests.last_key_value()?;

@@ -8,14 +8,25 @@ use std::fmt::Display;
 use veritar_io::ObjectInfo;
 use veritar_verify::{ReadOptions, RecordedDigest, VerifyOptions};
 
-/// Lists the names and values of the options that a verdict depends on, except for rules and certificates.
+/// Lists the names and values of the options that a verdict depends on, except for rules and certificates. The
+/// exclusions are part of the version of a directory instead.
 pub(super) fn verify_options(options: &VerifyOptions) -> Vec<String> {
     // Without `..`, a new field does not compile until it is handled here.
-    let VerifyOptions { read, rules: _, selection, fail_on_warning, severities, previous_bytes, judged_content } =
-        options;
+    let VerifyOptions {
+        read,
+        rules: _,
+        selection,
+        fail_on_warning,
+        severities,
+        previous_bytes,
+        judged_content,
+        required,
+        exclusions: _,
+    } = options;
     let ReadOptions {
         limits,
         trust,
+        openssl_enc,
         hashes,
         archive_hashes,
         blobs,
@@ -40,7 +51,9 @@ pub(super) fn verify_options(options: &VerifyOptions) -> Vec<String> {
     ];
     settings.extend(severities.settings().iter().map(|(code, severity)| format!("{}={}", code.id, severity.as_str())));
     settings.extend(limits.values().map(|(name, value)| format!("{name}={value}")));
-    settings.extend(limits.openssl_options().map(|options| format!("openssl-enc={options}")));
+    settings.extend(openssl_enc.map(|options| format!("openssl-enc={options}")));
+    settings.extend(required.iter().map(|pattern| format!("require={}", pattern.as_str())));
+
     settings
 }
 
@@ -85,9 +98,7 @@ mod tests {
             |options| options.judged_content = PathFilter::new(&[], &["a".to_owned()]).unwrap(),
             |options| options.severities.set(&code::RULE_MISSING, Severity::Info).unwrap(),
             |options| options.read.limits.ratio = 7,
-            |options| {
-                options.read.limits = options.read.limits.clone().with_openssl_options("-aes-128-ctr".parse().ok())
-            },
+            |options| options.read.openssl_enc = "-aes-128-ctr".parse().ok(),
             |options| options.read.trust.allow_unauthenticated = true,
             |options| options.read.hashes.blake3 = true,
             |options| options.read.archive_hashes.blake3 = true,

@@ -8,6 +8,7 @@ use std::path::Path;
 
 use jiff::Timestamp;
 use veritar_history::document::ArchiveRecord;
+use veritar_history::{LoadError, load};
 use veritar_io::{ArchivePath, map_in_parallel};
 use veritar_verify::FoundArchives;
 
@@ -81,6 +82,8 @@ impl<'a> Scope<'a> {
 
 /// What one stored file turns out to be.
 enum Evidence {
+    /// A later veritar has written the file.
+    Later(LoadError),
     Trace(Trace),
     Redundant(StoredFile),
     Damaged,
@@ -97,6 +100,7 @@ impl Results {
     ) -> GoneBackups {
         let scope = Scope::new(paths, found);
         let mut gone = GoneBackups::default();
+        gone.unread.extend(self.refused.lock().unwrap_or_else(std::sync::PoisonError::into_inner).iter().cloned());
         let seen = self.seen().clone();
         let existing: BTreeMap<String, &ArchivePath> =
             found.paths.iter().map(|path| (path.absolute_name(), path)).collect();
@@ -152,8 +156,9 @@ impl Results {
             history.sighting_names().map(|names| names.into_iter().filter(|name| !current.contains(name)).collect());
         self.read_traces(&history.storage, names, gone, |name, json| {
             let file = StoredFile::Sighting(name.to_owned());
-            match serde_json::from_slice(json) {
-                Ok(PathVersion { path, view, archive }) if is_relevant(&path) && view == self.view(&archive) => {
+            match load(json) {
+                Err(later @ LoadError::Later(_)) => Evidence::Later(later),
+                Ok(PathVersion { path, view, archive, .. }) if is_relevant(&path) && view == self.view(&archive) => {
                     Evidence::Trace(Trace::new(path, archive, file))
                 }
                 // An overwritten backup has no other trace.
@@ -184,6 +189,7 @@ impl Results {
                 Ok(Evidence::Trace(trace)) => traces.push(trace),
                 Ok(Evidence::Redundant(file)) => gone.redundant.push(file),
                 Ok(Evidence::Damaged) => gone.unread.push(format!("{}: {DAMAGED}", storage.path_of(name))),
+                Ok(Evidence::Later(error)) => gone.unread.push(format!("{}: {error}", storage.path_of(name))),
                 Ok(Evidence::Irrelevant) => {}
                 Err(error) => gone.unread.push(format!("{}: {error}", storage.path_of(name))),
             }
@@ -249,8 +255,11 @@ impl Results {
 }
 
 fn deleted_entry(name: &str, json: &[u8], scope: &Scope<'_>) -> Evidence {
-    let entry = serde_json::from_slice::<ResultEntry>(json).ok();
-    let Some(entry) = entry.filter(|entry| scope.contains(&entry.path)) else { return Evidence::Irrelevant };
+    let entry = match load::<ResultEntry>(json) {
+        Ok(entry) if scope.contains(&entry.path) => entry,
+        Err(later @ LoadError::Later(_)) => return Evidence::Later(later),
+        _ => return Evidence::Irrelevant,
+    };
     let file = if entry.has_history { StoredFile::Entry(name.to_owned()) } else { StoredFile::EarlierEntry };
     let is_old = entry.age() > MAX_AGE;
     match entry.archive {

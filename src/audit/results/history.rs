@@ -11,7 +11,7 @@ use jiff::Timestamp;
 use serde::{Deserialize, Serialize};
 use veritar_history::cluster::AuditedArchive as _;
 use veritar_history::document::{ArchiveRecord, Overall};
-use veritar_history::{Census, ItemKind};
+use veritar_history::{Census, ItemKind, LoadError, Schema, Stored, load};
 use veritar_io::store::Readers;
 
 use super::storage::ResultStorage;
@@ -32,6 +32,8 @@ pub(super) struct PathHistory {
 /// The content of a sighting's file.
 #[derive(Serialize, Deserialize)]
 pub(super) struct PathVersion {
+    #[serde(default)]
+    pub(super) schema: Schema,
     /// The absolute path or URL of the archive.
     pub(super) path: String,
     /// Identifies the part of the file or directory that was verified. It is empty for the whole.
@@ -39,6 +41,12 @@ pub(super) struct PathVersion {
     pub(super) view: String,
     /// The record, without its census and its blobs.
     pub(super) archive: ArchiveRecord,
+}
+
+impl Stored for PathVersion {
+    fn migrate(&mut self) {
+        self.archive.migrate();
+    }
 }
 
 /// The facts by which a backup is recognised under any name.
@@ -109,10 +117,23 @@ impl PathHistory {
             return self.storage.create(&name, &json).map(drop);
         }
         // The sighting comes first, because another run would remove a census that has none.
-        self.storage.replace(&name, &json)?;
+        self.store::<PathVersion>(&name, &json)?;
         let Some(census) = census else { return Ok(()) };
         let (name, json) = (identity.content + CENSUS_SUFFIX, serde_json::to_vec(&census)?);
-        if has_gaps(&census) { self.storage.create(&name, &json).map(drop) } else { self.storage.replace(&name, &json) }
+        if has_gaps(&census) { self.storage.create(&name, &json).map(drop) } else { self.store::<Census>(&name, &json) }
+    }
+
+    /// Writes a file, unless a later veritar has written it.
+    fn store<T: Stored>(&self, name: &str, json: &[u8]) -> io::Result<()> {
+        if self.storage.create(name, json)? {
+            return Ok(());
+        }
+        match self.storage.read(name)?.map(|stored| load::<T>(&stored)) {
+            Some(Err(later @ LoadError::Later(_))) => {
+                Err(io::Error::other(format!("{}: {later}", self.storage.path_of(name))))
+            }
+            _ => self.storage.replace(name, json),
+        }
     }
 
     pub(super) fn sighting_names(&self) -> io::Result<Vec<String>> {
@@ -124,8 +145,11 @@ impl PathHistory {
     /// Returns the census of some content, or `None` if none is stored.
     pub(super) fn census(&self, content: &str) -> io::Result<Option<Box<Census>>> {
         let name = format!("{content}{CENSUS_SUFFIX}");
-        let damaged = |_| io::Error::other(format!("{}: {DAMAGED}", self.storage.path_of(&name)));
-        self.storage.read(&name)?.map(|json| serde_json::from_slice(&json).map_err(damaged)).transpose()
+        let unusable = |error: LoadError| {
+            let reason = if matches!(error, LoadError::Later(_)) { error.to_string() } else { DAMAGED.to_owned() };
+            io::Error::other(format!("{}: {reason}", self.storage.path_of(&name)))
+        };
+        self.storage.read(&name)?.map(|json| load(&json).map(Box::new).map_err(unusable)).transpose()
     }
 
     /// Removes the censuses that no sighting refers to.

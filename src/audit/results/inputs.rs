@@ -142,10 +142,7 @@ pub(super) fn settings(options: &VerifyOptions, reading: &ReadSettings<'_>) -> S
     for added in rule_sets.iter().filter(|rules| rules.is_addition()) {
         add_all("added rules", &[added.id().as_bytes()]);
     }
-    // The results of earlier builds lack what these rules need.
-    if rule_sets.iter().any(|rules| rules.limits_size_ratio() || rules.has_own_sidecar_rule()) {
-        add_all("sizes and sidecar files", &[]);
-    }
+
     add_all("options", &encoding::verify_options(options).iter().map(String::as_bytes).collect::<Vec<_>>());
     add_all("certificates", &options.read.trust.certificates.iter().map(Vec::as_slice).collect::<Vec<_>>());
     add_all("inside", &reading.inside.iter().map(Vec::as_slice).collect::<Vec<_>>());

@@ -19,6 +19,7 @@ mod catalog;
 mod decay;
 mod encoding;
 mod file_kinds;
+mod entry;
 mod gone;
 mod history;
 mod inputs;
@@ -35,16 +36,17 @@ use std::io;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
 use jiff::{SignedDuration, Timestamp};
-use serde::{Deserialize, Serialize};
+
 use veritar_core::hex;
 use veritar_history::document::{ArchiveRecord, Overall, Unverified};
-use veritar_history::{RequestedFiles, SeriesTables, VerifiedSets};
+use veritar_history::{LoadError, Schema, SeriesTables, load};
 use veritar_io::{ArchivePath, map_in_parallel};
 use veritar_verify::{FolderChecksums, VerifyOptions};
 
 use crate::error::AuditError;
 use crate::record::without_secret_names;
 use decay::{IntactFile, IntactFiles, write_stamp};
+use entry::ResultEntry;
 use history::{Identity, PathHistory, PathVersion};
 use storage::{FirstError, Presence, ResultStorage};
 
@@ -97,6 +99,8 @@ pub struct Results {
     tables: Arc<SeriesTables>,
     /// The patterns of files that are left out of directories.
     exclude: Vec<String>,
+    /// The paths of the entries that a later veritar has written, each with the reason.
+    refused: Mutex<std::collections::BTreeSet<String>>,
     /// The files that the profile of a stored result must have looked for.
     watched: Vec<String>,
     /// The path of the verified archive inside each file.
@@ -110,44 +114,6 @@ pub struct Results {
     error: FirstError,
     /// The archives for which this run has a result.
     seen: Mutex<BTreeMap<ArchivePath, Identity>>,
-}
-
-/// The content of the result file for one archive.
-#[derive(Serialize, Deserialize)]
-struct ResultEntry {
-    /// The absolute path or URL of the archive.
-    path: String,
-    /// A digest that changes when the archive or its sidecar files change.
-    version: String,
-    /// The digest of the settings that the verdict depends on.
-    settings: String,
-    /// When the verification ended or, without a report, when it started.
-    time: Timestamp,
-    /// The number of verifications that started but did not finish.
-    attempts: u32,
-    /// The run that started the verification.
-    run: String,
-    /// The partition of that run.
-    #[serde(skip_serializing_if = "Option::is_none")]
-    partition: Option<usize>,
-    /// The report on the archive, as `verify` writes it. It is absent until the verification has finished.
-    #[serde(skip_serializing_if = "Option::is_none")]
-    archive: Option<ArchiveRecord>,
-    /// Whether any report is also in the history. That is never so for the entries of earlier releases.
-    #[serde(default)]
-    has_history: bool,
-    /// Whether the report is a read error with which a merging run has already ended.
-    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
-    is_reported: bool,
-    /// The last intact file at this path.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
-    intact: Option<IntactFile>,
-    /// The intact sets in a directory of duplicity.
-    #[serde(default, skip_serializing_if = "VerifiedSets::is_empty")]
-    verified_sets: VerifiedSets,
-    /// The sidecar files that the report depends on because of the rules.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
-    requested_files: Option<RequestedFiles>,
 }
 
 /// The state of the stored entry for an archive.
@@ -205,6 +171,7 @@ impl Results {
             checksums,
             settings: inputs::settings(options, reading),
             exclude: reading.exclude.to_vec(),
+            refused: Mutex::default(),
             watched: Vec::new(),
             tables: Arc::default(),
             inside: reading.inside.to_vec(),
@@ -278,6 +245,7 @@ impl Results {
             intact
         };
         let entry = ResultEntry {
+            schema: Schema,
             path: archive.absolute_name(),
             version,
             settings: self.settings_for(archive),
@@ -394,7 +362,7 @@ impl Results {
     }
 
     fn read_error(&self, archive: &ArchivePath) -> Option<ResultEntry> {
-        let entry: ResultEntry = serde_json::from_slice(&self.storage.read(&entry_name(archive)).ok()??).ok()?;
+        let entry: ResultEntry = load(&self.storage.read(&entry_name(archive)).ok()??).ok()?;
         (entry.archive.as_ref()?.verdict == Overall::Error).then_some(entry)
     }
 
@@ -445,8 +413,15 @@ impl Results {
     /// Reads the entry for an archive, and checks whether it applies to this `version` and to this run's settings.
     fn stored(&self, archive: &ArchivePath, version: &str) -> io::Result<Stored> {
         let Some(bytes) = self.storage.read(&entry_name(archive))? else { return Ok(Stored::Nothing) };
-        let Ok(entry) = serde_json::from_slice::<Box<ResultEntry>>(&bytes) else {
-            return Ok(Stored::Outdated("its result is damaged", None));
+        let entry = match load::<ResultEntry>(&bytes) {
+            Ok(entry) => Box::new(entry),
+            Err(LoadError::Invalid(_)) => return Ok(Stored::Outdated("its result is damaged", None)),
+            // The entry may have the only evidence of decay, so it is neither replaced nor ignored.
+            Err(later @ LoadError::Later(_)) => {
+                let refusal = format!("{}: {later}", self.storage.path_of(&entry_name(archive)));
+                self.refused.lock().unwrap_or_else(PoisonError::into_inner).insert(refusal.clone());
+                return Err(io::Error::other(refusal));
+            }
         };
         let reason = if entry.version != version {
             "it has changed since it was verified, at least in its times or sidecar files"
@@ -464,7 +439,12 @@ impl Results {
 
     /// Adds a report to the history, and returns whether that worked.
     fn add_to_history(&self, archive: &ArchivePath, report: &ArchiveRecord) -> bool {
-        let sighting = PathVersion { path: archive.absolute_name(), view: self.view(report), archive: report.clone() };
+        let sighting = PathVersion {
+            schema: Schema,
+            path: archive.absolute_name(),
+            view: self.view(report),
+            archive: report.clone(),
+        };
         let added = match &self.history {
             Some(history) => history.add(&file_stem(archive), sighting),
             None => Err(io::Error::other("the directory for the history could not be created")),
@@ -514,44 +494,6 @@ impl Results {
     /// Takes the first error that occurred while reading or writing a result.
     pub fn take_error(&self) -> Option<io::Error> {
         self.error.take()
-    }
-}
-
-impl ResultEntry {
-    /// Returns the last intact file at the path. The entries of earlier releases only have its report.
-    fn intact_file(&self, archive: &ArchivePath, version: &str) -> Option<IntactFile> {
-        if self.intact.is_some() {
-            return self.intact.clone();
-        }
-        let report = self.archive.as_ref()?;
-        let modified = archive.modified().and_then(|time| Timestamp::try_from(time).ok());
-        let has_same_time = modified.map(Timestamp::as_second) == report.modified.map(Timestamp::as_second);
-        let stamp = if self.version == version || has_same_time { write_stamp(archive) } else { None };
-        IntactFile::of(report, self.time, stamp)
-    }
-
-    /// Returns the age of the entry. It is an absolute value, because the clocks of two machines may differ.
-    fn age(&self) -> SignedDuration {
-        Timestamp::now().duration_since(self.time).abs()
-    }
-
-    /// Returns the report on `archive`, or `None` if its verification may still finish. For an archive that was given
-    /// up, the report says so.
-    fn into_report(self, archive: &ArchivePath) -> Option<ArchiveRecord> {
-        let Some(report) = self.archive else {
-            if self.attempts < MAX_ATTEMPTS {
-                return None;
-            }
-            let reason = format!(
-                "its verification crashed {} times, most recently in a run that started at {}; allow more memory or \
-                 check the archive with `veritar verify`, then delete {}",
-                self.attempts,
-                self.time,
-                entry_name(archive)
-            );
-            return Some(unverified(archive, Unverified::Failed, reason));
-        };
-        Some(ArchiveRecord { source: archive.name(), verified: Some(self.time), ..report })
     }
 }
 

@@ -94,6 +94,6 @@ impl PathHistory {
     }
 
     fn sighting(&self, name: &str) -> io::Result<Option<PathVersion>> {
-        Ok(self.storage.read(name)?.and_then(|json| serde_json::from_slice(&json).ok()))
+        Ok(self.storage.read(name)?.and_then(|json| veritar_history::load(&json).ok()))
     }
 }

@@ -19,6 +19,7 @@ use std::path::{Path, PathBuf};
 use veritar_archive::{
     ContentKind, ContentOrigin, FileName, HEAD_BYTES, SingleFile, Treatment, classify, is_sqlite_file, treatment,
 };
+use veritar_core::known::{Producer, recorded};
 use veritar_core::{escaped_path, to_u64};
 use veritar_io::process::{Command, PathState};
 
@@ -190,7 +191,7 @@ impl CommandBackup {
 
 impl Product for CommandBackup {
     fn name(&self) -> &'static str {
-        "command"
+        Producer::Command.as_str()
     }
 
     fn series(&self) -> String {
@@ -238,7 +239,7 @@ impl Product for CommandBackup {
             inspection.source = line.source_tree();
         }
         if let Some(path) = path {
-            inspection.facts.push(("path", escaped_path(path).to_string()));
+            inspection.facts.push((recorded::PATH, escaped_path(path).to_string()));
             let roots = &root_of(path);
             let [(root, prefix)] = roots;
             let tree = Tree { roots, selection: &self.selection, target: target.as_ref().and_then(Target::directory) };

@@ -17,6 +17,7 @@ mod ucp_ca;
 use std::ffi::OsString;
 use std::io::Write;
 
+use veritar_core::known::{Producer, recorded};
 use veritar_core::{Secret, escaped_path, escaped_short};
 use veritar_history::cluster::ProductImage;
 use veritar_history::document::Receipt;
@@ -125,7 +126,7 @@ impl Dtr {
             return Ok(replica.clone());
         }
 
-        match (replicas(containers).as_slice(), earlier.map(|earlier| earlier.fact("replica"))) {
+        match (replicas(containers).as_slice(), earlier.map(|earlier| earlier.fact(recorded::REPLICA))) {
             ([only], _) => Ok((*only).to_owned()),
             ([], _) => Err(BackupError::Usage(
                 "no container dtr-rethinkdb-… is running on this engine; run veritar on a node with a DTR \
@@ -201,7 +202,7 @@ impl Dtr {
     fn last_backup(&self) -> Result<Option<Receipt>, BackupError> {
         let Some(target) = &self.options.earlier_backups else { return Ok(None) };
         let address = self.ucp_address();
-        let is_same = |backup: &Receipt| backup.product == "dtr" && backup.fact("ucp-url") == address;
+        let is_same = |backup: &Receipt| backup.is_by(Producer::Dtr) && backup.fact(recorded::UCP_URL) == address;
         Ok(StoredReceipts::read(target)?.receipts.into_iter().rfind(is_same))
     }
 
@@ -244,7 +245,7 @@ impl Dtr {
 
 impl Product for Dtr {
     fn name(&self) -> &'static str {
-        "dtr"
+        Producer::Dtr.as_str()
     }
 
     fn inspect(&mut self, context: &BackupContext) -> Result<Inspection, BackupError> {
@@ -261,8 +262,8 @@ impl Product for Dtr {
         let (image, version) = self.identify(registry.as_ref(), &replica, &mut warnings)?;
         self.check_version(&version, &mut warnings)?;
         warnings.extend(ca.as_ref().and_then(UcpCa::warning));
-        if let Some(last) = last_backup.filter(|last| last.fact("replica") != replica) {
-            let last_replica = escaped_short(last.fact("replica").as_bytes());
+        if let Some(last) = last_backup.filter(|last| last.fact(recorded::REPLICA) != replica) {
+            let last_replica = escaped_short(last.fact(recorded::REPLICA).as_bytes());
             warnings.push(format!(
                 "this backup uses replica {replica}, but the previous one ({}) used {last_replica}; DTR \
                  requires the same replica for all backups, so use {last_replica} if it still exists",
@@ -271,10 +272,10 @@ impl Product for Dtr {
         }
 
         let mut facts = vec![
-            ("replica", replica.clone()),
-            ("version", version.to_string()),
-            ("image", image.clone()),
-            ("ucp-url", self.ucp_address()),
+            (recorded::REPLICA, replica.clone()),
+            (recorded::VERSION, version.to_string()),
+            (recorded::IMAGE, image.clone()),
+            (recorded::UCP_URL, self.ucp_address()),
         ];
         facts.extend(ca.as_ref().map(|ca| ("ucp-ca-sha256", ca.fingerprints())));
         // DTR's restore is a new installation, which must be given the ports and the storage again.

@@ -5,6 +5,7 @@
 
 use std::path::Path;
 
+use veritar_core::known::recorded;
 use veritar_core::{base_name_str, escaped_short};
 use veritar_io::process::Command;
 
@@ -67,7 +68,7 @@ pub(super) fn port_facts(
 
     let mut facts = Vec::new();
     // A proxy that does not run as root listens on the higher port inside its container.
-    for (fact, inner_ports) in [("http-port", [80, 8080]), ("https-port", [443, 8443])] {
+    for (fact, inner_ports) in [(recorded::HTTP_PORT, [80, 8080]), (recorded::HTTPS_PORT, [443, 8443])] {
         let published = inner_ports.into_iter().find_map(|port| proxy.published_port(port));
         facts.extend(published.map(|port| (fact, port.to_string())));
     }

@@ -9,6 +9,7 @@
 use std::ffi::OsStr;
 use std::path::Path;
 
+use veritar_core::known::recorded;
 use veritar_io::process::Command;
 
 use super::{Storage, directory_series};
@@ -87,7 +88,7 @@ impl Engine<'_> {
         let mount = task.mounted_storage(&registry).ok_or_else(|| no_storage(&task.container))?;
         let mut storage = self.storage_at(&mount)?;
         storage.version = registry_version(&registry).map(|version| version.to_string());
-        storage.facts.push(("stack", task.stack.clone()));
+        storage.facts.push((recorded::STACK, task.stack.clone()));
         Ok(storage)
     }
 
@@ -99,7 +100,7 @@ impl Engine<'_> {
             None => self.storage_in_use(replica, registry.as_ref())?,
         };
         storage.version = registry.as_ref().and_then(registry_version).map(|version| version.to_string());
-        storage.facts.push(("replica", replica.to_owned()));
+        storage.facts.push((recorded::REPLICA, replica.to_owned()));
         replica.clone_into(&mut storage.owner);
         Ok(storage)
     }

@@ -28,6 +28,7 @@ use std::io::Write;
 use std::path::{Path, PathBuf};
 
 use veritar_archive::{ChangedFile, FileChange, PackOptions, estimate_size, pack};
+use veritar_core::known::{Producer, recorded};
 use veritar_core::{escaped, escaped_path, escaped_short};
 use veritar_history::document::{RunCode, RunFinding};
 use veritar_io::process::Command;
@@ -148,7 +149,7 @@ impl Images {
                 }
                 storage.owner.clone_from(claim);
                 storage.series = format!("{kube_context}/{claim}/{}", volume.name);
-                storage.facts = vec![("claim", claim.clone()), ("persistent-volume", volume.name)];
+                storage.facts = vec![(recorded::CLAIM, claim.clone()), ("persistent-volume", volume.name)];
                 Ok(storage)
             }
         }
@@ -194,7 +195,7 @@ impl Storage {
 
 impl Product for Images {
     fn name(&self) -> &'static str {
-        "images"
+        Producer::Images.as_str()
     }
 
     fn inspect(&mut self, context: &BackupContext) -> Result<Inspection, BackupError> {
@@ -207,13 +208,13 @@ impl Product for Images {
         let expected_bytes = estimate.map_err(|error| layout::read_error(&storage.directory, &error))?;
 
         let mut facts = vec![
-            ("directory", escaped_path(&storage.directory).to_string()),
+            (recorded::DIRECTORY, escaped_path(&storage.directory).to_string()),
             ("layout", layout.to_owned()),
             ("unpack-into", storage.extract_into()),
         ];
         facts.extend(storage.facts.iter().cloned());
-        facts.extend(storage.volume.clone().map(|volume| ("volume", volume)));
-        facts.extend(storage.version.clone().map(|version| ("version", version)));
+        facts.extend(storage.volume.clone().map(|volume| (recorded::VOLUME, volume)));
+        facts.extend(storage.version.clone().map(|version| (recorded::VERSION, version)));
 
         let version = storage.version.as_deref().unwrap_or_default();
         let inspection = Inspection {
@@ -263,7 +264,11 @@ impl Product for Images {
             );
             warnings.push(RunFinding::new(RunCode::FileSkipped, files, message));
         }
-        Ok(ProductReport { facts: vec![("members", packed.members.to_string())], warnings, ..ProductReport::default() })
+        Ok(ProductReport {
+            facts: vec![(recorded::MEMBERS, packed.members.to_string())],
+            warnings,
+            ..ProductReport::default()
+        })
     }
 }
 

@@ -11,6 +11,7 @@ pub(crate) mod swarm;
 
 use std::io::Write;
 
+use veritar_core::known::{Producer, recorded};
 use veritar_core::{base_name_str, escaped_path, escaped_short};
 use veritar_history::cluster::Orchestrator;
 use veritar_io::process::Command;
@@ -124,11 +125,15 @@ impl Msr {
         let mut inspection = Inspection {
             name: archive_name(&["msr", version, installation], &context.now),
             family: ["msr", kube_context.as_deref().unwrap_or_default(), &namespace, installation].join("/"),
-            facts: vec![("image", image), ("installation", installation.clone()), ("namespace", namespace)],
+            facts: vec![
+                (recorded::IMAGE, image),
+                (recorded::INSTALLATION, installation.clone()),
+                (recorded::NAMESPACE, namespace),
+            ],
             is_shared: true,
             ..Inspection::default()
         };
-        inspection.facts.extend(kube_context.map(|name| ("context", name)));
+        inspection.facts.extend(kube_context.map(|name| (recorded::CONTEXT, name)));
         add_version(&mut inspection, version);
         inspection.facts.push(("images", self.describe_images(context)?));
         Ok(inspection)
@@ -155,8 +160,8 @@ impl Msr {
             // A worker does not know the identifier of its Swarm, so the host tells installations apart.
             family: ["msr", &hostname(), &task.stack].join("/"),
             facts: vec![
-                ("image", escaped_short(image.as_bytes())),
-                ("stack", task.stack),
+                (recorded::IMAGE, escaped_short(image.as_bytes())),
+                (recorded::STACK, task.stack),
                 ("images", "not included; back them up with `veritar backup images` on this node".to_owned()),
             ],
             ..Inspection::default()
@@ -190,7 +195,7 @@ impl Msr {
 
 impl Product for Msr {
     fn name(&self) -> &'static str {
-        "msr"
+        Producer::Msr.as_str()
     }
 
     fn inspect(&mut self, context: &BackupContext) -> Result<Inspection, BackupError> {
@@ -222,7 +227,7 @@ fn add_version(inspection: &mut Inspection, version: &str) {
                 .to_owned(),
         );
     } else {
-        inspection.facts.push(("version", version.to_owned()));
+        inspection.facts.push((recorded::VERSION, version.to_owned()));
     }
 }
 

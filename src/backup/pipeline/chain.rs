@@ -1,11 +1,13 @@
 //! Collects the evidence for the [level](crate::level) of a backup while it runs, and warns about its chain.
 
 use jiff::{SignedDuration, Timestamp};
+use veritar_core::Policy;
 use veritar_core::code::{self, Severity};
+use veritar_core::known::recorded;
 use veritar_core::{Container, PrintedCommand, counted_as};
-use veritar_history::document::{ChainPosition, LevelBasis, Policy, Receipt, RunFinding};
+use veritar_history::document::{ChainPosition, LevelBasis, Receipt, RunFinding};
 use veritar_history::{ArchivedFiles, ChainLink, Level, MemberHashes};
-use veritar_verify::Verification;
+use veritar_verify::Outcome;
 
 use super::BackupOptions;
 use super::snapshot::SnapshotFile;
@@ -99,11 +101,11 @@ impl ChainWatch {
     pub(super) fn record_level(
         &self,
         receipt: &mut Receipt,
-        verified: &Verification,
+        verified: &Outcome,
         is_packed: bool,
         series: &JoinedSeries,
         directory: &TargetDirectory,
-        read_again: &dyn Fn(&Receipt) -> Option<Verification>,
+        read_again: &dyn Fn(&Receipt) -> Option<Outcome>,
     ) -> CensusUse {
         // The other products have their own formats, and no increments.
         if receipt.scope.is_none() {
@@ -145,13 +147,13 @@ impl ChainWatch {
                  could not be compared with the source; to state the level, {STATE_LEVEL}, and give --newer only to \
                  the second; {confirmation}"
             );
-            receipt.add_warning(RunFinding::retention("--newer", message));
+            receipt.add_warning(RunFinding::retention("--newer", message).unless_full(&receipt.archive));
         } else if level.may_exclude_files && self.has_retention {
             let message = format!(
                 "this archive has most old files, but counts as an increment, because it lacks some that still exist; \
                  that is right after chmod or chown, and wrong after a new exclusion; {confirmation}"
             );
-            receipt.add_warning(RunFinding::retention("exclusion", message));
+            receipt.add_warning(RunFinding::retention("exclusion", message).unless_full(&receipt.archive));
         } else if self.stated == Some(Level::Full) && receipt.is_incremental() {
             receipt.add_warning(RunFinding::retention(
                 "--level full",
@@ -162,7 +164,7 @@ impl ChainWatch {
     }
 
     /// Lets a certain increment lack the members that the user's rules require. A stated one may have none at all.
-    pub(super) fn excuse_unchanged_files(&self, verified: &mut Verification) {
+    pub(super) fn excuse_unchanged_files(&self, verified: &mut Outcome) {
         let is_stated = self.stated == Some(Level::Incremental);
         let continues_snapshot = || {
             let snapshot = self.snapshot.as_ref().and_then(SnapshotFile::after_run);
@@ -171,9 +173,9 @@ impl ChainWatch {
         if !is_stated && !continues_snapshot() {
             return;
         }
-        for finding in &mut verified.outcome.findings {
+        for finding in &mut verified.findings {
             let is_about_emptiness = is_stated && [&code::TAR_NO_MEMBERS, &code::RULE_ENTRIES].contains(&finding.code);
-            if is_about_emptiness || verified.contents.policy.of(finding) == Some(Policy::Missing) {
+            if is_about_emptiness || finding.policy == Some(Policy::Missing) {
                 finding.severity = Severity::Info;
             }
         }
@@ -205,19 +207,22 @@ pub(super) fn report_waiting_archives(
     let is_waiting = |full: &&Receipt| expired.beyond_policy.iter().any(|kept| kept.archive == full.archive);
     let needs_full_backup = receipt.may_be_incremental() && last_full.is_none_or(is_waiting);
     let event = if needs_full_backup { "a newer full backup" } else { "the rest of the chain to go" };
-    receipt.add_fact(Receipt::RETENTION_FACT, format!("{archives} for {event}"));
+    receipt.add_fact(recorded::RETENTION, format!("{archives} for {event}"));
     if !receipt.may_be_incremental() {
         return;
     }
 
     if last_full.is_none_or(|full| receipt.created.duration_since(full.created) > MAX_USUAL_CHAIN) {
-        receipt.add_warning(RunFinding::retention(
-            "no full backup",
-            format!(
-                "no archive is deleted, because the series has no recent full backup; {START_CHAIN}; {}",
-                confirmation(receipt, directory)
-            ),
-        ));
+        receipt.add_warning(
+            RunFinding::retention(
+                "no full backup",
+                format!(
+                    "no archive is deleted, because the series has no recent full backup; {START_CHAIN}; {}",
+                    confirmation(receipt, directory)
+                ),
+            )
+            .unless_full(&receipt.archive),
+        );
     }
 }
 
@@ -238,7 +243,7 @@ fn confirmation(receipt: &Receipt, directory: &TargetDirectory) -> String {
 }
 
 /// Returns the files of the tars that the command has written. If veritar has packed the archive, those are members.
-fn written_files(verified: &Verification, is_packed: bool) -> Option<&ArchivedFiles> {
+fn written_files(verified: &Outcome, is_packed: bool) -> Option<&ArchivedFiles> {
     match verified.packaging().container? {
         Container::Tar if is_packed => verified.facts.inner_paths.as_deref(),
         Container::Tar => verified.facts.paths.as_deref(),
@@ -246,7 +251,7 @@ fn written_files(verified: &Verification, is_packed: bool) -> Option<&ArchivedFi
     }
 }
 
-fn members_of(verified: &Verification, is_packed: bool) -> Option<MemberHashes> {
+fn members_of(verified: &Outcome, is_packed: bool) -> Option<MemberHashes> {
     // Only an archive that was read to its end has a census.
     verified.facts.census.as_ref()?;
     written_files(verified, is_packed)?.members().cloned()

@@ -3,7 +3,7 @@
 use veritar_core::code::Severity;
 use veritar_history::document::{Receipt, RunFinding};
 use veritar_history::judgement::Objection;
-use veritar_verify::Verification;
+use veritar_verify::Outcome;
 
 use super::chain::{CensusUse, ChainWatch, advice_on_level, report_waiting_archives};
 use super::readiness::record_readiness;
@@ -51,7 +51,7 @@ pub(super) fn compare_with_earlier(
 
 fn record_losses(
     receipt: &mut Receipt,
-    outcome: &Verification,
+    outcome: &Outcome,
     census_use: CensusUse,
     inspected: &InspectedBackup,
     options: &BackupOptions,

@@ -124,10 +124,10 @@ fn expected_level(
 
 /// Gives `assumed` the size and the report of the largest earlier backup, so that no deletion is left out.
 fn assume_size_of_full_backup(assumed: &mut Receipt, series: &JoinedSeries) {
-    let Some(largest) = series.peers(assumed).into_iter().max_by_key(|earlier| earlier.content_size()) else { return };
+    let Some(largest) = series.peers(assumed).into_iter().max_by_key(|earlier| earlier.content_bytes) else { return };
     assumed.report.clone_from(&largest.report);
     assumed.bytes = largest.bytes;
-    assumed.content_bytes = largest.content_size();
+    assumed.content_bytes = largest.content_bytes;
 }
 
 /// Adds the archives that only the `other` prediction deletes.

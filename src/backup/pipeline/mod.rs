@@ -35,10 +35,11 @@ use std::sync::Arc;
 use std::time::{Duration, Instant};
 
 use tracing::debug;
+use veritar_core::known::Producer;
 use veritar_core::{SecretProvider, code, escaped_path};
 use veritar_history::document::{Receipt, RunCode, RunFinding, VerifiedBytes, named_series};
 use veritar_io::ArchivePath;
-use veritar_verify::{ParityLayout, Verdict, Verification};
+use veritar_verify::{Outcome, ParityLayout, Verdict};
 
 use crate::context::BackupContext;
 use crate::error::BackupError;
@@ -223,7 +224,7 @@ fn run(
         destination: ArchivePath::from_report_source(&options.target.path().join(&name).to_string_lossy()),
         created,
         named_paths,
-        skips_layers_by_default: result.receipt.product == "images",
+        skips_layers_by_default: result.receipt.is_by(Producer::Images),
         survey,
         verified,
         encoding: &encoding,
@@ -253,7 +254,7 @@ fn run(
         result.receipt.add_warning(warning);
     }
     let written = record_stream(streamed, verified, result);
-    if result.receipt.product == "command" {
+    if result.receipt.is_by(Producer::Command) {
         advise_on_command(result);
     }
     let packaging = result.outcome.as_ref().map(|outcome| outcome.packaging());
@@ -452,7 +453,7 @@ fn check_verdict_and_encryption(format: ProductFormat, result: &mut BackupResult
 
 /// Returns whether the archive is certainly not encrypted. That is the case if none of its formats can encrypt, or if
 /// it passed verification without a cipher. In a message that did not pass, damage may have hidden the cipher.
-fn is_known_unencrypted(outcome: &Verification) -> bool {
+fn is_known_unencrypted(outcome: &Outcome) -> bool {
     let packaging = outcome.packaging();
     !packaging.may_be_encrypted() || (outcome.verdict == Verdict::Pass && !packaging.is_encrypted())
 }

@@ -3,7 +3,7 @@
 use veritar_core::code::{self, Code, Severity};
 use veritar_history::cluster::PartKind;
 use veritar_history::document::Receipt;
-use veritar_verify::{UnusedRuleFiles, Verdict, Verification, VerifyOptions};
+use veritar_verify::{Outcome, UnusedRuleFiles, Verdict, VerifyOptions};
 
 /// Healthy jobs can have these warnings, so their backups are published even with `--fail-on warning`.
 const NEVER_REJECTING: [&Code; 6] = [
@@ -16,7 +16,7 @@ const NEVER_REJECTING: [&Code; 6] = [
 ];
 
 /// Returns the verdict that decides whether the archive is published.
-pub(super) fn verdict_for_publishing(outcome: &Verification, options: &VerifyOptions) -> Verdict {
+pub(super) fn verdict_for_publishing(outcome: &Outcome, options: &VerifyOptions) -> Verdict {
     let mut graded = outcome.findings.clone();
     for finding in graded.iter_mut().filter(|finding| !finding.is_blocking()) {
         // A user who has made the finding an error wants the archive rejected.
@@ -34,7 +34,7 @@ pub(super) fn verdict_for_publishing(outcome: &Verification, options: &VerifyOpt
 
 /// Warns about each rule file that has not applied. The backups of a cluster often share their options, so a file for
 /// another part is expected.
-pub(super) fn warn_about_unused_rules(outcome: &Verification, options: &VerifyOptions, receipt: &mut Receipt) {
+pub(super) fn warn_about_unused_rules(outcome: &Outcome, options: &VerifyOptions, receipt: &mut Receipt) {
     let own_part = outcome.rules.iter().find_map(|rules| PartKind::of_product(&rules.product));
     let mut files = options.rules.clone();
     files.retain(|file| {

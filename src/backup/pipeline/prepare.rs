@@ -3,6 +3,7 @@
 //! The functions here record the name and the encoding of the archive in the receipt.
 
 use veritar_core::escaped_short;
+use veritar_core::known::recorded;
 use veritar_history::Level;
 use veritar_history::document::{Receipt, VerifiedBytes};
 use veritar_verify::{BackupSurvey, HashAlgorithms, VerifyOptions};
@@ -86,7 +87,7 @@ pub(super) fn prepare(
     receipt.set_verified(verified);
 
     // Files that veritar packs without running a command cannot be an increment.
-    let may_get_tar = inspection.source.is_known() || inspection.facts.iter().any(|(name, _)| *name == "path");
+    let may_get_tar = inspection.source.is_known() || inspection.facts.iter().any(|(name, _)| *name == recorded::PATH);
     let command_start = if inspection.source.is_known() { start_on_disk(receipt) } else { i64::MAX };
     let mut survey = BackupSurvey { paths_since: may_get_tar.then_some(command_start), ..BackupSurvey::default() };
     if verify.previous_bytes.is_none()
@@ -105,7 +106,7 @@ pub(super) fn prepare(
 /// Returns the size of `bytes` if they compress as well as the content of the `latest` archive, but no more than the
 /// size of that archive, because new data may compress much better.
 fn compressed_like(latest: &Receipt, bytes: u64) -> Option<u64> {
-    let scaled = (u128::from(bytes) * u128::from(latest.bytes)).checked_div(latest.content_size()?.into())?;
+    let scaled = (u128::from(bytes) * u128::from(latest.bytes)).checked_div(latest.content_bytes?.into())?;
     Some(u64::try_from(scaled).ok()?.min(latest.bytes))
 }
 

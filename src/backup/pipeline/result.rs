@@ -4,7 +4,7 @@ use std::path::PathBuf;
 
 use veritar_history::document::Receipt;
 use veritar_history::judgement::Objection;
-use veritar_verify::Verification;
+use veritar_verify::Outcome;
 
 use crate::context::BackupContext;
 use crate::error::BackupError;
@@ -17,7 +17,7 @@ pub struct BackupResult {
     /// The receipt, which describes the run whether it succeeded or not.
     pub receipt: Receipt,
     /// The result of the verifier, or `None` if the run ended before there was one.
-    pub outcome: Option<Verification>,
+    pub outcome: Option<Outcome>,
     /// The archive, if it was published.
     pub published: Option<PublishedArchive>,
     /// The failed archive, or its report if there is no archive.

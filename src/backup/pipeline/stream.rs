@@ -21,7 +21,7 @@ use veritar_core::SecretProvider;
 use veritar_history::document::VerifiedBytes;
 use veritar_io::process::CommandFailure;
 use veritar_io::{ArchivePath, BufferedSource, ChunkSender, chunk_channel};
-use veritar_verify::{Archive, BackupSurvey, Request, SurveyRequest, Verification, VerifyOptions, verify_with_facts};
+use veritar_verify::{Archive, BackupSurvey, Outcome, SurveyRequest, VerifyOptions, verify};
 
 use crate::encrypt::{ArchiveEncoder, ArchiveEncoding, EncryptError};
 use crate::error::BackupError;
@@ -54,7 +54,7 @@ pub(super) struct StreamResult {
     /// The number of bytes that the product wrote, before compression and encryption.
     pub(super) product_bytes: u64,
     /// The result of the verifier, which also runs on an incomplete archive.
-    pub(super) outcome: Result<Verification, BackupError>,
+    pub(super) outcome: Result<Outcome, BackupError>,
 }
 
 /// Passes what `write_archive` writes through the encoder into `writer`, and to the verifier.
@@ -71,19 +71,19 @@ pub(super) fn stream(
     let archive = Archive::from_source(options.name, Box::new(BufferedSource::new(receiver)))
         .with_file_name(is_table.then_some("data.csv"))
         .encrypted_later(options.verified == VerifiedBytes::BeforeEncryption);
-    let request = Request {
-        survey: SurveyRequest { backup: Some(options.survey), ..SurveyRequest::default() },
+    let survey = SurveyRequest {
+        backup: Some(options.survey),
         named_paths: options.named_paths.to_vec(),
         backup_time: Some(options.created.as_second()),
         destination: Some(options.destination.clone()),
         skips_layers_by_default: options.skips_layers_by_default,
-        ..Request::default()
+        ..SurveyRequest::default()
     };
 
     std::thread::scope(|scope| {
         let builder = std::thread::Builder::new().name("verify".to_owned());
         let verifier = match builder
-            .spawn_scoped(scope, move || verify_with_facts(archive, request, options.verify, secrets))
+            .spawn_scoped(scope, move || verify(archive.collecting(survey), options.verify, secrets))
         {
             Ok(verifier) => verifier,
             Err(error) => {

@@ -5,7 +5,7 @@
 use veritar_core::{KnownSecrets, PrintedCommand, Secret, escaped_short};
 use veritar_history::document::{ChainPosition, DatabaseIdentity, Overall, Receipt, RunFinding, last_without_baseline};
 use veritar_history::{Baseline, Census, ItemChoices, Level, Sighting};
-use veritar_verify::{BackupSurvey, Request, SurveyRequest, Verification, verify_with_facts};
+use veritar_verify::{BackupSurvey, Outcome, SurveyRequest, verify};
 
 use super::BackupOptions;
 use super::chain::start_on_disk;
@@ -73,7 +73,7 @@ fn take_scope_of_full_backup(receipt: &mut Receipt, series: &JoinedSeries) {
 /// Puts a verified dump into the job of its database.
 pub(super) fn join_job_of_dump(
     receipt: &mut Receipt,
-    verified: &Verification,
+    verified: &Outcome,
     series: &JoinedSeries,
     options: &BackupOptions,
 ) {
@@ -181,17 +181,16 @@ pub(super) fn read_again(
     unlock_key: Option<&Secret>,
     options: &BackupOptions,
     context: &BackupContext,
-) -> Option<Verification> {
+) -> Option<Outcome> {
     let name = &receipt.archive;
     let backup = Some(BackupSurvey { paths_since: Some(start_on_disk(receipt)), ..BackupSurvey::default() });
     let archive = archive_in(&options.target, name)?;
-    let survey = SurveyRequest { backup, ..SurveyRequest::default() };
-    let request = Request { named_paths: named_paths.to_vec(), ..survey.into() };
+    let survey = SurveyRequest { backup, named_paths: named_paths.to_vec(), ..SurveyRequest::default() };
     context.notify(&format!("reading {} to compare its contents", escaped_short(name.as_bytes())));
     let passphrases = options.encoding.encryption.iter().flat_map(|encryption| encryption.passphrases.clone());
     let unlock_keys = unlock_key.into_iter().cloned().collect();
     let mut secrets = KnownSecrets { passphrases: passphrases.collect(), unlock_keys, ..KnownSecrets::default() };
-    verify_with_facts(archive, request, &options.verify, &mut secrets).ok()
+    verify(archive.collecting(survey), &options.verify, &mut secrets).ok()
 }
 
 /// Records in `receipt` which earlier archives can be opened with the secrets of this backup, and warns if the secrets
@@ -285,7 +284,7 @@ pub(super) fn assume_passed(receipt: &Receipt, series: &JoinedSeries) -> Receipt
     }
     if receipt.content_bytes.is_none() {
         assumed.bytes = latest.bytes;
-        assumed.content_bytes = latest.content_size();
+        assumed.content_bytes = latest.content_bytes;
     }
     assumed
 }

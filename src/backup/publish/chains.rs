@@ -34,7 +34,7 @@ pub(super) fn chains<'i>(receipts: impl Iterator<Item = &'i Receipt>) -> Vec<Rc<
     let mut chains = Vec::with_capacity(receipts.len());
     for links in receipts.chunk_by(|_, next| next.is_incremental()) {
         let Some((base, increments)) = links.split_first() else { continue };
-        let content_bytes = links.iter().filter_map(|link| link.content_size()).fold(0, u64::saturating_add);
+        let content_bytes = links.iter().filter_map(|link| link.content_bytes).fold(0, u64::saturating_add);
         let mut losses = base.loss_evidence_with(increments);
         if base.is_incremental() {
             losses.set_lacks_base();

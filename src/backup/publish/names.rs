@@ -6,6 +6,7 @@
 
 use sha2::{Digest as _, Sha256};
 use veritar_core::base_name_str;
+use veritar_core::known::Producer;
 use veritar_history::document::{RECEIPT_SUFFIX, REFUSED_PREFIX, Receipt};
 use veritar_verify::{HOLD_SUFFIX, par2_base};
 
@@ -116,7 +117,7 @@ pub(super) fn formerly_refused(receipt: &Receipt) -> [String; 2] {
 fn backup_name(receipt: &Receipt) -> &str {
     match &receipt.plan_entry {
         Some(entry) => entry,
-        None if receipt.product == "command" => {
+        None if receipt.is_by(Producer::Command) => {
             receipt.family.strip_prefix(&command_series("")).unwrap_or_else(|| base_name_str(&receipt.family))
         }
         // For every other product, a machine has only one series.

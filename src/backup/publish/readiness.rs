@@ -3,6 +3,7 @@
 use std::collections::BTreeSet;
 
 use jiff::SignedDuration;
+use veritar_core::known::recorded;
 use veritar_history::ItemChoices;
 use veritar_history::document::Receipt;
 use veritar_history::judgement::{ArchiveState, is_ready, runs_of_receipts};
@@ -52,5 +53,5 @@ pub(super) fn partners<'i>(ready: &[&'i Receipt], inventory: &Inventory) -> BTre
 }
 
 fn may_be_of_one_cluster(one: &Receipt, other: &Receipt) -> bool {
-    one.facts.get("cluster").zip(other.facts.get("cluster")).is_none_or(|(one, other)| one == other)
+    one.facts.get(recorded::CLUSTER).zip(other.facts.get(recorded::CLUSTER)).is_none_or(|(one, other)| one == other)
 }

@@ -6,6 +6,7 @@ use std::sync::{Mutex, MutexGuard, PoisonError};
 use jiff::Timestamp;
 use veritar_history::Baseline;
 use veritar_history::document::{MAX_RECEIPT_BYTES, Receipt};
+use veritar_history::{LoadError, load};
 use veritar_io::store::FileState;
 
 use super::storage::Storage;
@@ -81,6 +82,12 @@ impl State {
 
         let json = files.read(&name, MAX_RECEIPT_BYTES)?;
         let summary = receipts::parse(archive, &json).ok().map(Receipt::without_details);
+        // A later format may say that its archive builds on others, so it must stop all deletions.
+        if summary.is_none()
+            && let Err(later @ LoadError::Later(_)) = load::<Receipt>(&json)
+        {
+            return Err(std::io::Error::other(later));
+        }
         if let Some(receipt) = &summary {
             self.text_bytes += json.len();
             self.texts.insert((receipt.created, archive.to_owned()), json);

@@ -19,7 +19,10 @@ pub(super) fn parse(archive: &str, json: &[u8]) -> Result<Receipt, String> {
     if json.len() as u64 > MAX_RECEIPT_BYTES {
         return Err(format!("its receipt has {} bytes, but the limit is {MAX_RECEIPT_BYTES}", json.len()));
     }
-    let mut receipt = Receipt::parse(json).map_err(|error| format!("its receipt is invalid: {error}"))?;
+    let mut receipt = veritar_history::load::<Receipt>(json).map_err(|error| match error {
+        veritar_history::LoadError::Later(_) => format!("its receipt cannot be used: {error}"),
+        veritar_history::LoadError::Invalid(_) => format!("its receipt is invalid: {error}"),
+    })?;
     if receipt.archive != archive {
         return Err("its receipt is for another archive".to_owned());
     }

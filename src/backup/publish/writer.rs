@@ -7,6 +7,7 @@ use std::fs::File;
 use std::io::{self, BufWriter, Write};
 use std::path::PathBuf;
 
+use veritar_core::keep_head;
 use veritar_verify::{DigestHasher, Digests, HashAlgorithms};
 
 use super::objects::{SharedUpload, lock};
@@ -151,7 +152,7 @@ impl Write for ArchiveWriter {
         self.out.get_ref().check()?;
         self.out.write_all(bytes)?;
         self.hasher.update(bytes);
-        self.start.extend(bytes.iter().take(START_BYTES - self.start.len()));
+        keep_head(&mut self.start, bytes, START_BYTES);
         self.bytes += bytes.len() as u64;
         Ok(bytes.len())
     }

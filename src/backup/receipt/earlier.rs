@@ -14,8 +14,8 @@ use veritar_history::document::{Finding, Receipt, RunFinding};
 #[derive(Debug, Clone, Default)]
 pub(crate) struct EarlierWarnings {
     run_findings: Vec<RunFinding>,
-    /// The codes of the findings about its archive, and the warnings that an earlier release wrote without a code.
-    warnings: BTreeSet<String>,
+    /// The codes of the findings about its archive.
+    codes: BTreeSet<String>,
     losses: LossEvidence,
     /// The name of its archive.
     archive: String,
@@ -25,10 +25,10 @@ pub(crate) struct EarlierWarnings {
 impl EarlierWarnings {
     pub(crate) fn of(receipt: &Receipt) -> Self {
         let codes = findings(receipt).map(|finding| finding.code.to_string());
-        let without_code = if receipt.run_findings.is_empty() { &receipt.warnings[..] } else { &[] };
+
         Self {
-            run_findings: [receipt.run_findings.clone(), receipt.data_findings()].concat(),
-            warnings: codes.chain(without_code.iter().cloned()).collect(),
+            run_findings: receipt.run_findings.clone(),
+            codes: codes.collect(),
             losses: receipt.loss_evidence(),
             archive: receipt.archive.clone(),
             has_baseline: receipt.baseline.is_some(),
@@ -40,8 +40,9 @@ impl EarlierWarnings {
     /// reports a further loss.
     pub(super) fn new_in(&self, receipt: &Receipt) -> Vec<String> {
         let is_known = |warning: &RunFinding| {
-            self.run_findings.iter().any(|known| !known.is_note && known.repeats(warning))
-                || self.warnings.contains(&warning.message)
+            self.run_findings
+                .iter()
+                .any(|known| !known.is_note && (known.repeats(warning) || known.message == warning.message))
         };
         let own_warnings = receipt.run_findings.iter().filter(|finding| !finding.is_note && !is_known(finding));
         let mut new: Vec<String> = own_warnings.map(|warning| warning.message.clone()).collect();
@@ -49,7 +50,7 @@ impl EarlierWarnings {
         let losses = receipt.loss_evidence();
         let mut seen_codes = BTreeSet::new();
         for finding in findings(receipt).filter(|finding| finding.severity == Severity::Warning) {
-            let is_new = !self.warnings.contains(&*finding.code) || losses.is_new(finding, &self.losses);
+            let is_new = !self.codes.contains(&*finding.code) || losses.is_new(finding, &self.losses);
             let is_accepted =
                 finding.code == code::RULE_SHRUNK.id && receipt.accepted_shrinkage == Some(receipt.created);
             if is_new && !is_accepted && seen_codes.insert(&finding.code) {

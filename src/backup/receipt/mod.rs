@@ -14,7 +14,7 @@ use veritar_core::{escaped_message, escaped_short, hex};
 use veritar_history::document::{CommandInfo, EncodingInfo, Overall, Receipt, Redundancy, RunCode, RunFinding};
 use veritar_io::process::{CommandRun, ExitStatus};
 use veritar_report::{ArchiveReport, report_document};
-use veritar_verify::{ParityLayout, Percent, Verdict, Verification};
+use veritar_verify::{Outcome, ParityLayout, Percent, Verdict};
 
 use crate::context::CommandRecord;
 use crate::encrypt::{ArchiveEncoding, Compression, SeipdVersion};
@@ -69,7 +69,7 @@ pub(crate) trait RecordRun {
         commands: &[CommandRecord],
         errors: &[BackupError],
         verdict: Option<Verdict>,
-        outcome: Option<&Verification>,
+        outcome: Option<&Outcome>,
         earlier: &EarlierWarnings,
     );
 }
@@ -124,7 +124,7 @@ impl RecordRun for Receipt {
         commands: &[CommandRecord],
         errors: &[BackupError],
         verdict: Option<Verdict>,
-        outcome: Option<&Verification>,
+        outcome: Option<&Outcome>,
         earlier: &EarlierWarnings,
     ) {
         self.finished = Some(Timestamp::now());

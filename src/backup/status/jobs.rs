@@ -6,6 +6,7 @@ use std::collections::BTreeSet;
 
 use schemars::JsonSchema;
 use serde::Serialize;
+use veritar_core::known::recorded;
 use veritar_core::{escaped_message, escaped_short};
 use veritar_history::document::{Jobs, KeptArchive, Receipt, RunCode, SeriesDecisions};
 use veritar_history::{Baseline, ItemChoices, Loss};
@@ -113,7 +114,7 @@ impl JobStatus {
         }
         self.kept_beyond_policy.extend_from_slice(&receipt.kept_beyond_policy);
 
-        let retention = receipt.facts.get(Receipt::RETENTION_FACT).map(|text| escaped_message(text));
+        let retention = receipt.facts.get(recorded::RETENTION).map(|text| escaped_message(text));
         self.retention = self.retention.take().or(retention);
     }
 }

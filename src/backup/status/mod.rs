@@ -27,6 +27,7 @@ use std::time::Duration;
 use jiff::SignedDuration;
 use schemars::JsonSchema;
 use serde::Serialize;
+use veritar_core::known::recorded;
 use veritar_core::{PrintedCommand, escaped_path};
 use veritar_history::document::{Jobs, Overall, Receipt, SeriesId, Tool, is_origin};
 use veritar_history::judgement::{Deadline, Objection};
@@ -379,8 +380,8 @@ impl Series {
         let decisions = context.decisions;
 
         let latest_fact = |name: &str| runs.iter().rev().find_map(|run| run.facts.get(name).cloned());
-        let host = clone_host.clone().or_else(|| latest_fact("host"));
-        let cluster = latest_fact("cluster");
+        let host = clone_host.clone().or_else(|| latest_fact(recorded::HOST));
+        let cluster = latest_fact(recorded::CLUSTER);
 
         let good_archives = runs.iter().filter(|run| run.kind == RunKind::Good).count();
         let lost_archives = runs.iter().filter(|run| run.kind.is_lost()).count();

@@ -28,6 +28,7 @@ use std::time::Duration;
 
 use rustix::io::Errno;
 use veritar_archive::{PackError, PackOptions, PackSummary, estimate_size, pack};
+use veritar_core::known::{Producer, recorded};
 use veritar_core::{Secret, escaped_path, escaped_short};
 use veritar_io::platform;
 use veritar_io::process::Command;
@@ -357,7 +358,7 @@ impl InspectedNode {
 
 impl Product for Swarm {
     fn name(&self) -> &'static str {
-        "swarm"
+        Producer::Swarm.as_str()
     }
 
     fn inspect(&mut self, context: &BackupContext) -> Result<Inspection, BackupError> {
@@ -387,11 +388,11 @@ impl Product for Swarm {
         let version = sanitize(&info.server_version);
         let mut facts = vec![
             ("engine", version.clone()),
-            ("host", host.clone()),
-            ("node", escaped_short(node.node_id.as_bytes())),
-            ("cluster", escaped_short(node.cluster_id.as_bytes())),
-            ("advertise-address", escaped_short(info.swarm.node_addr.as_bytes())),
-            ("directory", escaped_path(&node.path).to_string()),
+            (recorded::HOST, host.clone()),
+            (recorded::NODE, escaped_short(node.node_id.as_bytes())),
+            (recorded::CLUSTER, escaped_short(node.cluster_id.as_bytes())),
+            (recorded::ADVERTISE_ADDRESS, escaped_short(info.swarm.node_addr.as_bytes())),
+            (recorded::DIRECTORY, escaped_path(&node.path).to_string()),
             ("autolock", if node.is_autolocked { "yes" } else { "no" }.to_owned()),
         ];
         if let Some(count) = managers

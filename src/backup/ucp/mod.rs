@@ -17,6 +17,7 @@ use std::io::{self, Write};
 use std::path::PathBuf;
 use std::time::Duration;
 
+use veritar_core::known::{Producer, recorded};
 use veritar_core::{Secret, escaped_path, escaped_short};
 use veritar_history::cluster::ProductImage;
 use veritar_history::document::{RunCode, RunFinding};
@@ -350,7 +351,7 @@ impl Ucp {
 
 impl Product for Ucp {
     fn name(&self) -> &'static str {
-        "ucp"
+        Producer::Ucp.as_str()
     }
 
     fn inspect(&mut self, context: &BackupContext) -> Result<Inspection, BackupError> {
@@ -407,14 +408,14 @@ impl Product for Ucp {
         };
 
         let mut facts = vec![
-            ("host", host.clone()),
+            (recorded::HOST, host.clone()),
             ("engine", escaped_short(engine.server_version.as_bytes())),
-            ("version", version.to_string()),
-            ("image", image.clone()),
+            (recorded::VERSION, version.to_string()),
+            (recorded::IMAGE, image.clone()),
         ];
         let cluster = engine.cluster_id().map(crate::naming::sanitize);
         if let Some(cluster) = &cluster {
-            facts.push(("cluster", cluster.clone()));
+            facts.push((recorded::CLUSTER, cluster.clone()));
         }
         if let Some(id) = &id {
             facts.push(("ucp-instance", id.clone()));

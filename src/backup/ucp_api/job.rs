@@ -10,6 +10,7 @@
 use std::io::Write;
 use std::time::{Duration, Instant};
 
+use veritar_core::known::recorded;
 use veritar_core::{PrintedCommand, escaped_path};
 
 use super::api::{self, Api, ApiError, BackupInfo, BackupRequest, ErrorKind, LIST_PATH, backup_path};
@@ -260,8 +261,8 @@ impl BackupJob<'_> {
         Ok(ProductReport {
             facts: vec![
                 ("backup", id.to_owned()),
-                ("node", api.sanitize(&info.node_location)),
-                ("path", remote_path.clone()),
+                (recorded::NODE, api.sanitize(&info.node_location)),
+                (recorded::PATH, remote_path.clone()),
                 ("begun", api.sanitize(&info.created)),
                 ("completed", api.sanitize(&info.completed)),
                 ("ucp-bytes", bytes.to_string()),

@@ -26,6 +26,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use rustls::pki_types::ServerName;
+use veritar_core::known::{Producer, recorded};
 use veritar_core::{Secret, escaped_path, escaped_short};
 use veritar_io::http::{Client, Route, STOP_CHECK_INTERVAL, Timeouts};
 use veritar_io::process::{REDACTED, Redactor};
@@ -195,7 +196,7 @@ impl UcpApi {
 
 impl Product for UcpApi {
     fn name(&self) -> &'static str {
-        "ucp"
+        Producer::Ucp.as_str()
     }
 
     fn inspect(&mut self, context: &BackupContext) -> Result<Inspection, BackupError> {
@@ -242,7 +243,11 @@ impl Product for UcpApi {
         let inspection = Inspection {
             name: format!("ucp-{version}-{host}-{}", context.now.strftime("%s%z")),
             family: format!("ucp-{host}"),
-            facts: vec![("url", api.origin.to_string()), ("version", version), ("file", file_name.clone())],
+            facts: vec![
+                (recorded::URL, api.origin.to_string()),
+                (recorded::VERSION, version),
+                ("file", file_name.clone()),
+            ],
             warnings,
             format: if self.options.passphrase.is_some() { ProductFormat::OpenPgp } else { ProductFormat::Tar },
             ..Inspection::default()

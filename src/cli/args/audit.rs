@@ -179,7 +179,6 @@ pub(crate) struct Audit {
     /// soon as every archive has a result. A number without a unit means days.
     #[arg(
         long = "merge-timeout",
-        alias = "wait",
         value_name = "DURATION",
         value_parser = duration,
         requires = "merge",

@@ -20,7 +20,7 @@ pub(crate) struct KeepArgs {
     /// By default, veritar keeps all archives. If you give any --keep options, veritar keeps the archives that at least
     /// one of the options selects, and deletes the rest. The options apply separately to each series, which is the
     /// sequence of archives that one backup job writes.
-    #[arg(long, help_heading = KEEP_HEADING, value_name = "N", alias = "keep", value_parser = clap::value_parser!(u32).range(1..))]
+    #[arg(long, help_heading = KEEP_HEADING, value_name = "N", value_parser = clap::value_parser!(u32).range(1..))]
     keep_last: Option<u32>,
     /// Keep one archive per day for N days
     ///
@@ -50,7 +50,7 @@ pub(crate) struct KeepArgs {
     /// veritar measures the age back from the newest archive of the series, not from the current time. Archives
     /// therefore do not expire while no backups are made. The units are s, h, d and w, as in 36h or 4w. A number
     /// without a unit means days.
-    #[arg(long, help_heading = KEEP_HEADING, value_name = "DURATION", alias = "keep-days", value_parser = within_seconds)]
+    #[arg(long, help_heading = KEEP_HEADING, value_name = "DURATION", value_parser = within_seconds)]
     keep_within: Option<u32>,
 }
 

@@ -179,7 +179,7 @@ pub(crate) struct SearchArgs {
     ///
     /// A pattern without a slash, such as `*.tmp`, matches a name at any depth. A pattern with a slash, such as
     /// `old/*.tar`, matches a path relative to the directory that you gave.
-    #[arg(long = "exclude-path", alias = "exclude", value_name = "PATTERN", hide_short_help = true)]
+    #[arg(long = "exclude-path", value_name = "PATTERN", hide_short_help = true)]
     pub(crate) exclude: Vec<String>,
     #[command(flatten)]
     pub(crate) groups: GroupArgs,

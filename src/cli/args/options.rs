@@ -10,7 +10,8 @@ use serde::de::IgnoredAny;
 use veritar_core::code::Severity;
 use veritar_core::{Limits, decode_text, escaped, escaped_path};
 use veritar_envelope::{TrustPolicy, has_unknown_key, public_certificates};
-use veritar_history::document::{ArchiveRecord, Receipt, reported_archives};
+use veritar_history::document::{ArchiveRecord, Receipt};
+use veritar_history::reported_archives;
 use veritar_history::{Baseline, Census};
 use veritar_io::{ArchivePath, read_up_to};
 use veritar_rule::{
@@ -41,8 +42,8 @@ fn basic_read_options(typed: &RunArgs, hash: &str, archive_hash: &str) -> Result
     }
     let (limits, hashes, archive_hashes) = (limits(&typed.limit)?, hashes(hash)?, hashes(archive_hash)?);
     let openssl = typed.openssl_enc.as_deref().map(str::parse).transpose();
-    let openssl = openssl.map_err(|expected| CliError::Usage(format!("--openssl-enc takes {expected}")))?;
-    Ok(ReadOptions { limits: limits.with_openssl_options(openssl), threads, hashes, archive_hashes, ..default })
+    let openssl_enc = openssl.map_err(|expected| CliError::Usage(format!("--openssl-enc takes {expected}")))?;
+    Ok(ReadOptions { limits, openssl_enc, threads, hashes, archive_hashes, ..default })
 }
 
 /// Builds the options for verifying archives. `at` is the date of the restore.
@@ -76,6 +77,8 @@ pub(crate) fn check_options(
         previous_bytes: None,
         judged_content: PathFilter::new(&[], &checks.skip_content)
             .map_err(|invalid| CliError::Usage(format!("--skip-content: {invalid}")))?,
+        required: Vec::new(),
+        exclusions: Arc::default(),
     };
     Ok(if checks.allow_unknown { options.allow_unknown() } else { options })
 }
@@ -166,14 +169,19 @@ pub(crate) fn previous(path: &Path) -> Result<(u64, Previous), CliError> {
         return Ok((metadata.len(), Previous::Archive));
     }
 
-    let archive = reported_archives(&bytes).ok().and_then(|archives| archives.into_iter().next());
-    let describe = |archive: ArchiveRecord| match Receipt::parse(&bytes).ok().and_then(|receipt| receipt.baseline) {
+    let archives = reported_archives(&bytes);
+    let reason = archives.as_ref().err().map(|reason| format!(": {reason}")).unwrap_or_default();
+    let archive = archives.ok().and_then(|archives| archives.into_iter().next());
+    let describe = |archive: ArchiveRecord| match veritar_history::load::<Receipt>(&bytes)
+        .ok()
+        .and_then(|receipt| receipt.baseline)
+    {
         Some(baseline) => (archive.bytes, Previous::Receipt(Box::new(baseline))),
         None => (archive.bytes, Previous::Report(archive.source, archive.facts.and_then(|facts| facts.census))),
     };
     archive.filter(|archive| archive.error.is_none()).map(describe).ok_or_else(|| {
         CliError::Usage(format!(
-            "--previous {shown} is a JSON file, but not a veritar report that states the size of an archive"
+            "--previous {shown} is a JSON file, but not a veritar report that states the size of an archive{reason}"
         ))
     })
 }

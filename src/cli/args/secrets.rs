@@ -8,7 +8,6 @@ use std::fs::File;
 use std::io::{self, IsTerminal as _, Read as _};
 use std::path::{Path, PathBuf};
 use std::process::{Command, Stdio};
-use std::sync::{Mutex, MutexGuard, PoisonError};
 
 use tracing::debug;
 use veritar_audit::JOB_FILES;
@@ -295,46 +294,6 @@ impl SecretProvider for Secrets {
 
     fn expected_encryption(&self) -> ExpectedEncryption {
         self.expected_encryption
-    }
-}
-
-/// Shares secrets between archives that are verified in parallel, so that a command runs only once and a prompt appears
-/// only once.
-pub(crate) struct SharedSecrets(Mutex<Secrets>);
-
-impl SharedSecrets {
-    pub(crate) fn new(secrets: Secrets) -> Self {
-        Self(Mutex::new(secrets))
-    }
-
-    fn lock(&self) -> MutexGuard<'_, Secrets> {
-        self.0.lock().unwrap_or_else(PoisonError::into_inner)
-    }
-}
-
-impl SecretProvider for &SharedSecrets {
-    fn passphrases(&mut self) -> io::Result<Vec<Secret>> {
-        self.lock().passphrases()
-    }
-
-    fn passphrases_for(&mut self, archive: &str) -> io::Result<Vec<Secret>> {
-        self.lock().passphrases_for(archive)
-    }
-
-    fn another_passphrase(&mut self, archive: &str) -> io::Result<Option<Secret>> {
-        self.lock().another_passphrase(archive)
-    }
-
-    fn secret_keys(&mut self) -> io::Result<Vec<Secret>> {
-        self.lock().secret_keys()
-    }
-
-    fn unlock_keys(&mut self) -> io::Result<Vec<Secret>> {
-        self.lock().unlock_keys()
-    }
-
-    fn expected_encryption(&self) -> ExpectedEncryption {
-        self.lock().expected_encryption
     }
 }
 

@@ -22,7 +22,7 @@ pub(crate) struct SelectionArgs {
     ///
     /// Use this option for a cluster that no longer exists, for example. veritar warns if NAME matches no backup. This
     /// option can be repeated.
-    #[arg(long = "ignore-cluster", alias = "ignore", value_name = "NAME", hide_short_help = true)]
+    #[arg(long = "ignore-cluster", value_name = "NAME", hide_short_help = true)]
     pub(crate) ignore: Vec<String>,
 }
 

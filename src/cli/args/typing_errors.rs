@@ -26,6 +26,29 @@ const PASSWORD_OPTION_PREFIX: &str = "--pass";
 /// The names that other programs have for the option that turns a warning off.
 const SILENCING_OPTIONS: [&str; 5] = ["--ignore", "--silence", "--suppress", "--disable", "--no-warn"];
 
+/// Names that suggest an option of veritar, with the options that a command may have for them.
+const SYNONYMS: [(&str, &[&str]); 8] = [
+    ("keep", &["keep-last"]),
+    ("keep-days", &["keep-within"]),
+    ("wait", &["merge-timeout", "wait-for-backup"]),
+    ("exclude", &["exclude-path"]),
+    ("ignore", &["ignore-cluster", "ignore-property"]),
+    ("name", &["archive-name"]),
+    ("via-folder", &["via-directory"]),
+    ("patience", &["stall-timeout"]),
+];
+
+/// Returns the option that the unknown one in `error` suggests, among those of the subcommand that `words` name.
+pub(crate) fn synonym_in(error: &clap::Error, words: &[OsString], all: &Command) -> Option<&'static str> {
+    let Some(ContextValue::String(typed)) = error.get(ContextKind::InvalidArg) else { return None };
+    synonym(typed.strip_prefix("--")?, chosen(all, words))
+}
+
+fn synonym(name: &str, command: &Command) -> Option<&'static str> {
+    let (_, options) = SYNONYMS.iter().find(|(known, _)| *known == name)?;
+    options.iter().copied().find(|option| option_of(command, option).is_some())
+}
+
 /// Adds a suggestion to the error about an unknown command or option.
 pub(crate) fn with_suggestion(mut error: clap::Error, words: &[OsString], all: &Command) -> clap::Error {
     let typed = |kind| match error.get(kind) {
@@ -75,6 +98,11 @@ fn chosen<'c>(mut command: &'c Command, words: &[OsString]) -> &'c Command {
 /// Returns advice for an unknown option. It only recommends options that `command` has.
 fn tip_for_option(typed: &str, command: &Command) -> Option<String> {
     let name = typed.strip_prefix("--")?;
+    if let Some(option) = synonym(name, command) {
+        let other_meaning = SILENCING_OPTIONS.contains(&typed) && option_of(command, "severity").is_some();
+        let silencing = if other_meaning { "; to silence a warning, use `--severity CODE=info`" } else { "" };
+        return Some(format!("use `--{option}`{silencing}"));
+    }
     let formats = option_of(command, "format").map(Arg::get_possible_values).unwrap_or_default();
     if formats.iter().any(|format| format.get_name() == name) {
         return Some(format!("use `--format {name}`"));

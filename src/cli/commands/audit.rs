@@ -6,8 +6,8 @@ use std::sync::Arc;
 
 use jiff::Timestamp;
 use veritar_audit::{
-    Audit, AuditSources, AuditTextOptions, AuditedBackups, BackupCollection, HeldLists, PackedRecords, Readiness,
-    Rehearsals, Results, Role, Series, audit_document, may_change_on_retry, write_audit, write_audit_with,
+    Audit, AuditRun, AuditSources, AuditTextOptions, AuditedBackups, BackupCollection, HeldLists, PackedRecords,
+    Readiness, Rehearsals, Results, Role, Series, audit_document, may_change_on_retry, write_audit, write_audit_with,
     write_audited_archives,
 };
 use veritar_core::{KnownSecrets, escaped};
@@ -28,7 +28,8 @@ use crate::cli::args::typed_options::TypedOptions;
 use crate::cli::args::{VerdictFormat, options};
 use crate::cli::reports::pipeline::PipelineFormat;
 
-use crate::cli::read::audit_run::{self, AuditAttempt, AuditRun};
+use crate::cli::read::audit_run;
+use crate::cli::read::batch::Terminal;
 use crate::cli::read::{saved_reports, search};
 use crate::cli::reports::{Reports, current_directory, write_evidence};
 use crate::cli::terminal::exit::{CliError, Exit};
@@ -263,17 +264,8 @@ fn prepare_run(
     collection: &BackupCollection<'_>,
     options: VerifyOptions,
     results: Option<&Arc<Results>>,
-) -> Result<Arc<AuditRun>, CliError> {
-    let found = collection.found();
-    let from_stdin = found.paths.iter().any(ArchivePath::is_standard_input);
-    let run = AuditRun::new(
-        &args.reading,
-        from_stdin,
-        options,
-        Arc::clone(found.exclusions()),
-        collection.tables(),
-        results,
-    )?;
+) -> Result<Arc<AuditRun<'static>>, CliError> {
+    let run = audit_run::prepare(&args.reading, collection.found(), options, collection.tables(), results)?;
     let held_lists = match results {
         Some(_) => HeldLists::default(),
         None => collection.held_lists(),
@@ -285,17 +277,18 @@ fn prepare_run(
 fn add_records(
     collection: &mut BackupCollection<'_>,
     args: &AuditArgs,
-    run: Option<&Arc<AuditRun>>,
+    run: Option<&Arc<AuditRun<'static>>>,
     results: Option<&Results>,
     signals: Option<&Signals>,
 ) {
     let paths = collection.found().paths.iter().cloned().enumerate();
     let (positions, archives): (Vec<usize>, Vec<_>) = paths.filter(|(_, path)| !audit_run::is_json(path)).unzip();
     if let Some(run) = run {
-        run.verify(&archives, &args.reading.effort, signals, |index, attempt| {
-            if let AuditAttempt::Verified(record) | AuditAttempt::Known(record) = attempt {
+        run.verify(&archives, &Terminal { typed: &args.reading.effort, signals }, |index, attempt| {
+            if let Some(record) = attempt.into_record() {
                 collection.add(positions[index], record);
             }
+            std::ops::ControlFlow::Continue(())
         });
     } else if let Some(results) = results {
         for (position, record) in positions.into_iter().zip(results.reports(&archives)) {

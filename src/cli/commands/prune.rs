@@ -68,8 +68,11 @@ pub(crate) fn run(args: &PruneArgs) -> Result<Exit, CliError> {
         } else {
             Pruner::new(&TargetDirectory::open(target)?, retention, Arc::default())
         };
-        let history = pruner.history()?.with_decisions()?;
+        let mut history = pruner.history()?.with_decisions()?;
         if history.receipts.is_empty() {
+            if let Some(error) = history.unreadable.pop() {
+                return Err(error.into());
+            }
             let path = target.path();
             output::print_warning(&format!("no receipts in {}; check that the disk is mounted", escaped_path(&path)));
             exit = exit.worse(Exit::Inconclusive);

@@ -4,14 +4,13 @@ use std::io::{self, BufWriter};
 use std::sync::Arc;
 
 use clap::{Args as ClapArgs, ValueHint};
+use veritar_audit::Batch;
 use veritar_io::ArchivePath;
 use veritar_rehearse::{Failure, VerifiedArchive, write_restore_script};
-use veritar_verify::Progress;
 
 use crate::cli::args::archive_path::path_parser;
 use crate::cli::args::secrets::Secrets;
 use crate::cli::args::{CheckArgs, ReadArgs, options};
-use crate::cli::read::restorable::batch_of;
 use crate::cli::terminal::exit::{CliError, Exit};
 use crate::cli::terminal::output;
 
@@ -51,11 +50,9 @@ pub(crate) fn run(args: &RestoreScriptArgs) -> Result<Exit, CliError> {
         return Err(CliError::Usage("the dump is read several times, so write it to a file first".to_owned()));
     }
     let verifying = options::verify_options(&args.checks, &args.reading, None)?.allow_unknown();
-    let batch = batch_of(vec![path.clone()], verifying, Secrets::gather(&args.reading.keys, false)?);
-    let verified =
-        batch.verify_one(path, None, batch.options.read.threads, &Arc::new(Progress::of_bytes(path.bytes())));
-    let outcomes = verified.outcomes.map_err(|error| CliError::InputOutput(error.to_string()))?;
-    let outcome = outcomes.last().ok_or_else(|| CliError::InputOutput(format!("{path} was not read")))?;
+    let batch = Batch::new(verifying, Secrets::gather(&args.reading.keys, false)?);
+    let verified = batch.verify_alone(path, &Arc::default());
+    let outcome = &verified.outcome.map_err(|error| CliError::InputOutput(error.to_string()))?;
 
     let dump = VerifiedArchive { outcome, duration: verified.time, path };
     let mut out = BufWriter::new(io::stdout());

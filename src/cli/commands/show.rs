@@ -5,6 +5,7 @@ use std::ops::ControlFlow;
 use std::sync::Arc;
 
 use clap::{Args as ClapArgs, ValueHint};
+use veritar_audit::{Batch, for_each_archive};
 use veritar_audit::{OverviewSettings, in_series};
 use veritar_core::Opening;
 use veritar_history::Grouping;
@@ -16,8 +17,7 @@ use crate::cli::args::archive_path::path_parser;
 use crate::cli::args::results::{ResultsArgs, read_settings};
 use crate::cli::args::secrets::Secrets;
 use crate::cli::args::{ReadArgs, ReportFormat, SearchArgs, options};
-use crate::cli::read::batch::{Batch, for_each_archive};
-use crate::cli::read::restorable::batch_of;
+use crate::cli::read::batch::Terminal;
 use crate::cli::read::search;
 use crate::cli::read::stored::Stored;
 use crate::cli::terminal::exit::{CliError, Exit};
@@ -66,8 +66,8 @@ pub(crate) fn run(args: &ShowArgs) -> Result<Exit, CliError> {
     let mut exit = search::report_gaps(&found, &args.reading.effort);
 
     let secrets = Secrets::gather(&args.reading.keys, args.archives.iter().any(ArchivePath::is_standard_input))?;
-    let mut batch = batch_of(Vec::new(), options, if is_single { secrets.for_one_archive() } else { secrets });
-    batch.exclusions = Arc::clone(found.exclusions());
+    let mut batch = Batch::new(options, if is_single { secrets.for_one_archive() } else { secrets });
+    batch.options.exclusions = Arc::clone(found.exclusions());
     batch.inside = options::inside(&args.reading);
     batch.survey.wants_overview = true;
     batch.survey.max_failed_decryptions = Some(MAX_FAILED_DECRYPTIONS);
@@ -78,20 +78,26 @@ pub(crate) fn run(args: &ShowArgs) -> Result<Exit, CliError> {
     let describe =
         move |path: &ArchivePath, threads: usize, progress: &Arc<Progress>| describer.describe(path, threads, progress);
     let mut shown = Vec::new();
-    for_each_archive(found.paths.clone(), threads, &args.reading.effort, None, describe, |path, described| {
-        match described.map_err(CliError::from) {
-            Ok(Some(archive)) => {
-                exit = exit.worse(archive.verdict());
-                shown.push((path.clone(), archive));
+    for_each_archive(
+        found.paths.clone(),
+        threads,
+        &Terminal { typed: &args.reading.effort, signals: None },
+        describe,
+        |path, described| {
+            match described.map_err(CliError::from) {
+                Ok(archive) => {
+                    exit = exit.worse(archive.verdict());
+                    shown.push((path.clone(), archive));
+                }
+
+                Err(error) => {
+                    error.print();
+                    exit = exit.worse(error.exit());
+                }
             }
-            Ok(None) => {}
-            Err(error) => {
-                error.print();
-                exit = exit.worse(error.exit());
-            }
-        }
-        ControlFlow::Continue(())
-    });
+            ControlFlow::Continue(())
+        },
+    );
     stored.forget_deleted(&args.archives, &found);
 
     let shown = by_series(shown, &args.search.groups.grouping());
@@ -113,39 +119,34 @@ pub(crate) fn run(args: &ShowArgs) -> Result<Exit, CliError> {
 
 /// Describes archives from the stored results, or by verifying them.
 struct Describer {
-    batch: Batch,
+    batch: Batch<'static>,
     stored: Arc<Stored>,
     settings: Option<OverviewSettings>,
     opening: Opening,
 }
 
 impl Describer {
-    fn describe(
-        &self,
-        path: &ArchivePath,
-        threads: usize,
-        progress: &Arc<Progress>,
-    ) -> Result<Option<ShownArchive>, Error> {
+    fn describe(&self, path: &ArchivePath, threads: usize, progress: &Arc<Progress>) -> Result<ShownArchive, Error> {
         let entry = self.stored.entry(path);
         let overview = entry.as_ref().zip(self.settings.as_ref());
         if let Some((entry, settings)) = overview
             && let Some((shown, time)) = entry.overview(settings, &mut &self.batch.secrets)?
         {
             self.stored.count_answer(time);
-            return Ok(Some(shown));
+            return Ok(shown);
         }
 
-        let mut verified = self.batch.verify_one(path, entry.as_ref().map(|entry| entry.target()), threads, progress);
-        if let Ok(outcomes) = &mut verified.outcomes {
-            add_rescue(outcomes, path, &self.batch.inside, &self.opening);
-        }
-        let Some(deciding) = &verified.deciding()? else { return Ok(None) };
+        let archive = veritar_verify::Archive::of(path).listed_in(entry.as_ref().map(|entry| entry.target()));
+        let verified = self.batch.verify(path, archive, self.batch.survey.clone(), threads, progress);
+        let mut levels = verified.outcome?.into_levels();
+        add_rescue(&mut levels, path, &self.batch.inside, &self.opening);
+        let deciding = &veritar_verify::Outcome::deciding(levels);
         match (deciding.verdict, &entry, overview) {
             (Verdict::Pass, _, Some((entry, settings))) => entry.store_overview(settings, deciding),
             (Verdict::Fail, Some(entry), _) => entry.forget_failed(),
             _ => {}
         }
-        Ok(Some(ShownArchive::of(deciding)))
+        Ok(ShownArchive::of(deciding))
     }
 }
 

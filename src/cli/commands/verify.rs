@@ -8,6 +8,7 @@ use std::time::Duration;
 
 use clap::{Args as ClapArgs, ValueHint};
 use jiff::SignedDuration;
+use veritar_audit::{Batch, Verified};
 use veritar_audit::{SeriesExpectations, StatedChecks, check_named_archive, include_failed_backups};
 use veritar_core::code::{self, OnError, Severity};
 use veritar_core::{Area, Finding, Location, PrintedCommand, base_name_str};
@@ -15,18 +16,18 @@ use veritar_history::document::Overall;
 use veritar_history::{Baseline, ItemChoices, Loss, Sighting, name_before_rejection, short_name, stable_path};
 use veritar_io::ArchivePath;
 use veritar_report::{ArchiveReport, add_rescue};
-use veritar_verify::{Error, FolderChecksums, FoundArchives, Verdict, Verification, VerifyOptions};
+use veritar_verify::{Error, FoundArchives, Outcome, Verdict, VerifyOptions};
 use veritar_verify::{HashAlgorithms, RequiredPattern, SurveyRequest, UnusedRuleFiles};
 
 use crate::cli::args::archive_path::path_parser;
 use crate::cli::args::given_records::GivenRecords;
 use crate::cli::args::inputs::Inputs;
 use crate::cli::args::options::Previous;
-use crate::cli::args::secrets::{Secrets, SharedSecrets};
+use crate::cli::args::secrets::Secrets;
 use crate::cli::args::typed_options::TypedOptions;
 use crate::cli::args::values::duration;
 use crate::cli::args::{CheckArgs, ItemArgs, ReadArgs, ReportArgs, SearchArgs, options};
-use crate::cli::read::batch::{Batch, Verified};
+use crate::cli::read::batch::Terminal;
 use crate::cli::read::other_files::OtherFiles;
 use crate::cli::read::search;
 use crate::cli::reports::Reports;
@@ -130,7 +131,7 @@ impl Verify {
 ///
 /// # Errors
 /// Returns the reason if the backup may be intact, but could not be read.
-fn baseline_of(path: &Path, previous: Previous, batch: &Batch) -> Result<Option<Baseline>, String> {
+fn baseline_of(path: &Path, previous: Previous, batch: &Batch<'static>) -> Result<Option<Baseline>, String> {
     let (archive, census) = match previous {
         Previous::Receipt(mut baseline) => {
             baseline.unpack().map_err(|error| format!("the receipt is damaged: {error}"))?;
@@ -138,20 +139,19 @@ fn baseline_of(path: &Path, previous: Previous, batch: &Batch) -> Result<Option<
         }
         Previous::Report(archive, census) => (archive, census),
         Previous::Archive => {
-            let verified =
-                batch.verify_one(&ArchivePath::from(path), None, batch.options.read.threads, &Arc::default());
-            let last = verified.outcomes.map_err(|error| error.to_string())?.pop();
-            let Some(Verification { outcome, facts, .. }) = last else { return Ok(None) };
+            let verified = batch.verify_alone(&ArchivePath::from(path), &Arc::default());
+            let innermost = verified.outcome.map_err(|error| error.to_string())?.into_levels().pop();
+            let Some(outcome) = innermost else { return Ok(None) };
             let is_obstacle = |finding: &&Finding| {
                 finding.severity == Severity::Error && !Area::of(finding.code).is_about_unreadable_input()
             };
-            if facts.census.is_none()
+            if outcome.facts.census.is_none()
                 && outcome.verdict == Verdict::Inconclusive
                 && let Some(obstacle) = outcome.findings.iter().find(is_obstacle)
             {
                 return Err(obstacle.message.clone());
             }
-            (outcome.source, facts.census)
+            (outcome.source, outcome.facts.census)
         }
     };
     let Some(census) = census else { return Ok(None) };
@@ -162,10 +162,10 @@ fn baseline_of(path: &Path, previous: Previous, batch: &Batch) -> Result<Option<
 }
 
 /// Adds a finding for each item of the previous backup that `verified` lacks.
-fn add_losses(baseline: &Baseline, verified: &mut Verification, choices: &ItemChoices, options: &VerifyOptions) {
+fn add_losses(baseline: &Baseline, verified: &mut Outcome, choices: &ItemChoices, options: &VerifyOptions) {
     let is_defect = |finding: &Finding| {
         let is_failure = finding.severity == Severity::Error && finding.code.on_error == OnError::Fail;
-        is_failure && *finding.code != code::RULE_TOO_OLD && verified.contents.policy.of(finding).is_none()
+        is_failure && *finding.code != code::RULE_TOO_OLD && finding.policy.is_none()
     };
     if verified.findings.iter().any(is_defect) {
         return;
@@ -190,16 +190,16 @@ fn add_losses(baseline: &Baseline, verified: &mut Verification, choices: &ItemCh
         findings.extend(compared.reported().filter(|loss| loss.since == Some(time)).filter_map(warning));
     }
     for finding in findings {
-        verified.outcome.add_finding(finding, options);
+        verified.add_finding(finding, options);
     }
 }
 
 /// Fails an archive that `veritar backup` has rejected, even if this run does not find the reason again.
-fn fail_if_rejected(path: &ArchivePath, verified: &mut Verification, options: &VerifyOptions) {
+fn fail_if_rejected(path: &ArchivePath, verified: &mut Outcome, options: &VerifyOptions) {
     if path.file_name().and_then(name_before_rejection).is_none() {
         return;
     }
-    let findings = &mut verified.outcome.findings;
+    let findings = &mut verified.findings;
     let is_rejection = |finding: &Finding| *finding.code == code::SOURCE_REJECTED;
     let is_accepted = options.severities.get(&code::SOURCE_REJECTED).is_some();
     if is_accepted || findings.iter().any(|finding| is_rejection(finding) && finding.severity == Severity::Error) {
@@ -208,7 +208,7 @@ fn fail_if_rejected(path: &ArchivePath, verified: &mut Verification, options: &V
     findings.retain(|finding| !is_rejection(finding));
     let message = "the name of the file says that this backup failed";
     let finding = Finding::new(&code::SOURCE_REJECTED, Location::whole(), message).with_severity(Severity::Error);
-    verified.outcome.add_finding(finding, options);
+    verified.add_finding(finding, options);
 }
 
 fn add_empty_directories(log: &mut RunLog<'_>, found: &mut FoundArchives) {
@@ -225,7 +225,7 @@ pub(crate) fn run(args: &Verify, typed: &[OsString], given: &TypedOptions) -> Re
     for pattern in &args.require {
         let pattern =
             RequiredPattern::new(pattern).map_err(|invalid| CliError::Usage(format!("--require: {invalid}")))?;
-        survey.required.push(pattern);
+        options.required.push(pattern);
         options = options.allow_unknown();
     }
     let (previous_bytes, previous) = args.previous.as_deref().map(options::previous).transpose()?.unzip();
@@ -277,7 +277,7 @@ pub(crate) fn run(args: &Verify, typed: &[OsString], given: &TypedOptions) -> Re
     }
     let size_choices = compares_sizes.then(|| choices.clone());
     let mut expectations = SeriesExpectations::new(args.max_age, size_choices, &mut found.paths, &grouping);
-    let exclusions = Arc::clone(found.exclusions());
+    options.exclusions = Arc::clone(found.exclusions());
     let mut log = RunLog::new(reports, &args.reading.effort, args.verbose, is_single)
         .with_severities_of(&options)
         .with_grouping(grouping.clone())
@@ -294,11 +294,8 @@ pub(crate) fn run(args: &Verify, typed: &[OsString], given: &TypedOptions) -> Re
     let mut greatest_accepted_age = None;
     let inside = options::inside(&args.reading);
     let archives = std::mem::take(&mut found.paths);
-    let secrets = SharedSecrets::new(secrets);
-    let checksums = Arc::<FolderChecksums>::default();
-    checksums.search_up_to(&args.archives);
-    let batch =
-        Batch { archives, records, checksums, exclusions, inside, options: options.clone(), survey, stated, secrets };
+    let batch = Batch { inside, survey, stated, ..Batch::new(options.clone(), secrets) };
+    batch.checksums.search_up_to(&args.archives);
     let baseline = args.previous.as_deref().zip(previous).map(|(path, previous)| baseline_of(path, previous, &batch));
     match baseline {
         None if compares_sizes => given.warn_of_no_effect(&["watch-item"], "without --previous"),
@@ -310,7 +307,7 @@ pub(crate) fn run(args: &Verify, typed: &[OsString], given: &TypedOptions) -> Re
     }
     let mut unused_rules = UnusedRuleFiles::new(&options.rules);
     let mut report = |path: &ArchivePath, verified: Verified| {
-        match verified.outcomes {
+        match verified.outcome.map(Outcome::into_levels) {
             Ok(mut outcomes) => {
                 if let (Some(expectations), Some(outcome)) = (&mut expectations, outcomes.last_mut()) {
                     greatest_accepted_age = greatest_accepted_age.max(expectations.check(path, &options, outcome));
@@ -335,8 +332,8 @@ pub(crate) fn run(args: &Verify, typed: &[OsString], given: &TypedOptions) -> Re
                     for rules in &outcome.rules {
                         unused_rules.add_applied(&rules.id, &rules.product);
                     }
-                    if outcome.contents.vendor_check.is_some() {
-                        outcome.contents.verify_command = Some(args.reading.command("verify", path));
+                    if outcome.vendor_check.is_some() {
+                        outcome.verify_command = Some(args.reading.command("verify", path));
                     }
                     log.add(ArchiveReport::Outcome(Box::new(outcome)), Some(verified.time));
                 }
@@ -352,7 +349,9 @@ pub(crate) fn run(args: &Verify, typed: &[OsString], given: &TypedOptions) -> Re
         if log.is_abandoned() { ControlFlow::Break(()) } else { ControlFlow::Continue(()) }
     };
     let mut other_files = OtherFiles::default();
-    batch.verify(&args.reading.effort, signals.as_ref(), |path, verified| {
+    let open = move |path: &ArchivePath| veritar_verify::Archive::of(path).compared_with(records.for_archive(path));
+    let terminal = Terminal { typed: &args.reading.effort, signals: signals.as_ref() };
+    batch.verify_all(archives, open, &terminal, |path, verified| {
         unverified_count -= 1;
         other_files
             .sort_out(&found, path, verified)

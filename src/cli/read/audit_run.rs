@@ -1,4 +1,4 @@
-//! Verifies the archives of an audit. Several runs can divide the archives into partitions, and exchange their results
+//! Prepares the run of an audit. Several runs can divide the archives into partitions, and exchange their results
 //! through a shared directory (`--results`).
 
 use std::collections::BTreeSet;
@@ -7,23 +7,20 @@ use std::ops::ControlFlow;
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
-use veritar_audit::{
-    AuditedArchive as _, CatalogEntry, HeldLists, OverviewSettings, Partition, Results, Start, StatedChecks,
-    is_other_file, record_attempt, survey_for_steps,
-};
+use veritar_audit::Batch;
+use veritar_audit::{AuditAttempt, AuditRun, HeldLists, Partition, Results, StatedChecks, is_other_file};
 use veritar_history::SeriesTables;
 use veritar_history::document::{ArchiveRecord, Overall, Unverified};
 use veritar_io::{ArchivePath, is_in_cold_storage};
-use veritar_report::{ArchiveReport, Summary};
-use veritar_verify::{Exclusions, FoundArchives, Progress, StoredList, SurveyRequest, UnusedRuleFiles, VerifyOptions};
+use veritar_report::Summary;
+use veritar_verify::{FoundArchives, UnusedRuleFiles, VerifyOptions};
 
-use super::batch::{Batch, for_each_archive};
+use super::batch::Terminal;
 use super::search;
 use crate::cli::args::audit::Audit;
-use crate::cli::args::given_records::GivenRecords;
 use crate::cli::args::results::read_settings;
-use crate::cli::args::secrets::{Secrets, SharedSecrets};
-use crate::cli::args::{ReadArgs, RunArgs, options};
+use crate::cli::args::secrets::Secrets;
+use crate::cli::args::{ReadArgs, options};
 use crate::cli::terminal::exit::{CliError, Exit};
 use crate::cli::terminal::output;
 use crate::cli::terminal::signals::Signals;
@@ -35,176 +32,22 @@ const WAIT_INTERVALS: (Duration, Duration) = (Duration::from_secs(1), Duration::
 /// The interval at which a wait checks for signals.
 const SIGNAL_INTERVAL: Duration = Duration::from_millis(100);
 
-/// Verifies archives with the same options.
-pub(crate) struct AuditRun {
-    batch: Batch,
-    results: Option<Arc<Results>>,
-    /// Present if the overview of each intact archive is stored for `veritar show`.
-    overview: Option<OverviewSettings>,
-    held_lists: HeldLists,
-}
-
-/// The result of trying to verify one archive.
-pub(crate) enum AuditAttempt {
-    /// This run has verified the archive.
-    Verified(ArchiveRecord),
-    /// An earlier run has stored a result that is still valid.
-    Known(ArchiveRecord),
-    /// Another run is verifying the archive.
-    Elsewhere,
-    /// Earlier processes died while they verified the archive, so it must be verified later and alone. The value is the
-    /// number of processes that died.
-    Later(u32),
-}
-
-/// Whether other archives may be verified at the same time.
-#[derive(Clone, Copy, PartialEq, Eq)]
-enum Isolation {
-    WithOthers,
-    Alone,
-}
-
-impl AuditRun {
-    pub(crate) fn new(
-        typed: &ReadArgs,
-        from_stdin: bool,
-        options: VerifyOptions,
-        exclusions: Arc<Exclusions>,
-        tables: &Arc<SeriesTables>,
-        results: Option<&Arc<Results>>,
-    ) -> Result<Self, CliError> {
-        let secrets = SharedSecrets::new(Secrets::gather(&typed.keys, from_stdin)?);
-        let archives = Vec::new();
-        let records = GivenRecords::default();
-        let inside = options::inside(typed);
-        let checksums = results.map(|results| results.checksums()).unwrap_or_default();
-        let has_catalog = results.is_some_and(|results| results.catalog().is_some()) && options.read.hashes.sha256;
-        let settings = read_settings(&typed.keys, &inside, &[]);
-        let overview = has_catalog.then(|| OverviewSettings::new(&options, &settings)).flatten();
-        let survey = SurveyRequest { wants_overview: overview.is_some(), ..survey_for_steps() };
-        let stated = StatedChecks::new(tables)?;
-        let batch = Batch { stated, archives, records, checksums, exclusions, inside, options, survey, secrets };
-        Ok(Self { batch, results: results.cloned(), overview, held_lists: HeldLists::default() })
-    }
-
-    /// Also uses the checksum lists in the directories above an archive, up to the `named` ones.
-    pub(crate) fn below(self, named: &[ArchivePath]) -> Self {
-        self.batch.checksums.search_up_to(named);
-        self
-    }
-
-    /// Also collects what is needed to compare single files. `held_lists` take the place of a catalog.
-    pub(crate) fn comparing_files(mut self, watched: Vec<String>, held_lists: HeldLists) -> Self {
-        self.batch.survey.profile = Some(watched);
-        Self { held_lists, ..self }
-    }
-
-    /// Returns the members of an archive, if this run or an earlier one has recorded them.
-    pub(crate) fn members(&self, archive: &ArchivePath) -> Option<StoredList> {
-        match &self.results {
-            Some(results) => results.catalog()?.entry(archive)?.members_if_readable(&mut &self.batch.secrets),
-            None => self.held_lists.members(archive),
-        }
-    }
-
-    /// Verifies `archives`, and calls `receive` with the index and result of each. A signal stops the work early.
-    pub(crate) fn verify(
-        self: &Arc<Self>,
-        archives: &[ArchivePath],
-        typed: &RunArgs,
-        signals: Option<&Signals>,
-        mut receive: impl FnMut(usize, AuditAttempt),
-    ) {
-        let mut later = Vec::new();
-        self.read_all(archives.to_vec(), Isolation::WithOthers, typed, signals, |index, attempt| match attempt {
-            AuditAttempt::Later(attempts) => later.push((attempts, index)),
-            attempt => receive(index, attempt),
-        });
-        // An archive that has killed a process is verified alone, so that it cannot interrupt other archives again.
-        later.sort_unstable();
-        for (_, index) in later {
-            let archive = archives.get(index).cloned();
-            self.read_all(archive.into_iter().collect(), Isolation::Alone, typed, signals, |_, attempt| {
-                receive(index, attempt)
-            });
-        }
-        if let Some(results) = &self.results
-            && is_stopped(signals)
-        {
-            results.release();
-        }
-    }
-
-    fn read_all(
-        self: &Arc<Self>,
-        archives: Vec<ArchivePath>,
-        isolation: Isolation,
-        typed: &RunArgs,
-        signals: Option<&Signals>,
-        mut receive: impl FnMut(usize, AuditAttempt),
-    ) {
-        if is_stopped(signals) {
-            return;
-        }
-        let run = Arc::clone(self);
-        let read = move |archive: &ArchivePath, threads: usize, progress: &Arc<Progress>| {
-            run.read(archive, isolation, threads, progress)
-        };
-        let mut next = 0;
-        for_each_archive(archives, self.batch.options.read.threads, typed, signals, read, |_, attempt| {
-            receive(next, attempt);
-            next += 1;
-            let must_stop = self.results.as_ref().is_some_and(|results| results.must_stop());
-            if must_stop { ControlFlow::Break(()) } else { ControlFlow::Continue(()) }
-        });
-    }
-
-    fn read(
-        &self,
-        archive: &ArchivePath,
-        isolation: Isolation,
-        threads: usize,
-        progress: &Arc<Progress>,
-    ) -> AuditAttempt {
-        let start = match &self.results {
-            Some(results) => results.start(archive, isolation == Isolation::Alone),
-            None => Start::Now,
-        };
-        match start {
-            Start::Known(report) => return AuditAttempt::Known(*report),
-            Start::Elsewhere => return AuditAttempt::Elsewhere,
-            Start::Later(attempts) => return AuditAttempt::Later(attempts),
-            Start::Now => {}
-        }
-
-        let entry = self.results.as_ref().and_then(|results| results.catalog()?.entry(archive));
-        let list = entry.as_ref().map(CatalogEntry::target).or_else(|| self.held_lists.target(archive));
-        let mut survey = self.batch.survey.clone();
-        if let Some(results) = &self.results {
-            survey.verified_sets = Some(results.verified_sets(archive));
-        }
-        let verified = self.batch.verify_surveyed(archive, survey, list, threads, progress);
-        let time = verified.time;
-        let (mut record, report) = record_attempt(archive, verified.deciding(), time);
-        if let Some(results) = &self.results {
-            results.store(archive, &mut record);
-        }
-        if let (Some(entry), ArchiveReport::Outcome(verification)) = (&entry, &report) {
-            let is_intact = record.verdict == Overall::Pass || record.lacks_only_rules();
-            match &self.overview {
-                // `show` reads all chains of duplicity, and does not apply the severities of tables.
-                Some(settings)
-                    if is_intact && record.duplicity().is_none() && !self.batch.stated.has_severities_for(archive) =>
-                {
-                    entry.store_overview(settings, verification)
-                }
-                _ if record.last_intact.is_some() => entry.forget(),
-                _ if record.condition() == Overall::Fail => entry.forget_failed(),
-                _ => {}
-            }
-        }
-        AuditAttempt::Verified(record)
-    }
+/// Gathers the secrets, and prepares the verification of archives for an audit.
+pub(crate) fn prepare(
+    typed: &ReadArgs,
+    found: &FoundArchives,
+    mut options: VerifyOptions,
+    tables: &Arc<SeriesTables>,
+    results: Option<&Arc<Results>>,
+) -> Result<AuditRun<'static>, CliError> {
+    let secrets = Secrets::gather(&typed.keys, found.paths.iter().any(ArchivePath::is_standard_input))?;
+    options.exclusions = Arc::clone(found.exclusions());
+    let inside = options::inside(typed);
+    let batch = Batch { inside: inside.clone(), stated: StatedChecks::new(tables)?, ..Batch::new(options, secrets) };
+    Ok(match results {
+        Some(results) => AuditRun::new(batch).storing_in(results, &read_settings(&typed.keys, &inside, &[])),
+        None => AuditRun::new(batch),
+    })
 }
 
 /// Warns about each rule file that has applied to none of the archives.
@@ -226,10 +69,6 @@ pub(crate) fn warn_if_not_stored(results: &Results, error: Option<&std::io::Erro
     } else if let Some(error) = results.catalog().and_then(|catalog| catalog.take_error()) {
         output::print_warning(&format!("failed to store the members of an archive: {error}; a search has to read it"));
     }
-}
-
-fn is_stopped(signals: Option<&Signals>) -> bool {
-    signals.is_some_and(|signals| signals.received().is_some())
 }
 
 /// Implements `audit --merge-timeout`. Returns when every archive has a result, when `limit` has passed, or when a
@@ -283,7 +122,7 @@ pub(crate) fn run_partition(
     let signals = Signals::register_for_reading()?;
     let mut found = search::prepare(&args.search, &args.paths, &options.rules)?.checking_all_layers();
     let tables = args.search.groups.grouping().tables;
-    let run = AuditRun::new(&args.reading, false, options, Arc::clone(found.exclusions()), &tables, Some(results))?;
+    let run = prepare(&args.reading, &found, options, &tables, Some(results))?;
     let run = Arc::new(run.comparing_files(args.items.choices().watched, HeldLists::default()));
 
     let (mut seen, mut summary) = (BTreeSet::new(), Summary::default());
@@ -298,19 +137,12 @@ pub(crate) fn run_partition(
         if new.is_empty() {
             break;
         }
-        run.verify(&partition.order(new), &args.reading.effort, Some(&signals), |_, attempt| {
-            let AuditAttempt::Verified(report) = attempt else { return };
-            if is_other_file(&report) {
-                return summary.add(&report.source, Overall::Pass);
+        let terminal = Terminal { typed: &args.reading.effort, signals: Some(&signals) };
+        run.verify(&partition.order(new), &terminal, |_, attempt| {
+            if let AuditAttempt::Verified(report) | AuditAttempt::NoSecret(report, _) = attempt {
+                count_in_partition(&mut summary, &report);
             }
-            if report.is_cold {
-                return summary.add(&report.source, Overall::Inconclusive);
-            }
-            if report.verdict == Overall::Error {
-                let reason = report.error.as_deref().unwrap_or_default();
-                CliError::InputOutput(format!("{}: {reason}", report.source)).print();
-            }
-            summary.add(&report.source, report.verdict);
+            ControlFlow::Continue(())
         });
         if let Some(signal) = signals.received() {
             return Ok(Exit::Signal(signal));
@@ -339,6 +171,20 @@ pub(crate) fn run_partition(
     // again and again.
     let is_complete = args.in_job || (errors.is_empty() && summary.count(Overall::Error) == 0);
     Ok(if is_complete { Exit::Pass } else { Exit::InputOutput })
+}
+
+fn count_in_partition(summary: &mut Summary, report: &ArchiveRecord) {
+    if is_other_file(report) {
+        return summary.add(&report.source, Overall::Pass);
+    }
+    if report.is_cold {
+        return summary.add(&report.source, Overall::Inconclusive);
+    }
+    if report.verdict == Overall::Error {
+        let reason = report.error.as_deref().unwrap_or_default();
+        CliError::InputOutput(format!("{}: {reason}", report.source)).print();
+    }
+    summary.add(&report.source, report.verdict);
 }
 
 /// Prints how many of the `found` archives this run has verified, and with which results.

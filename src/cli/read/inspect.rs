@@ -7,6 +7,7 @@
 use std::collections::HashMap;
 
 use veritar_archive::Sink;
+use veritar_audit::BatchProgress;
 use veritar_core::code::{self, OnError, Severity};
 use veritar_core::{ArchiveCondition, Finding, KnownSecrets, SecretProvider, escaped, escaped_message};
 use veritar_history::OtherFile;
@@ -18,7 +19,7 @@ use veritar_verify::{
 use crate::cli::args::{self, options};
 use crate::cli::terminal::exit::CliError;
 use crate::cli::terminal::output;
-use crate::cli::terminal::progress::{Bar, BatchProgress};
+use crate::cli::terminal::progress::Bar;
 
 /// Whether a command reads one archive or several. With several, each message begins with the name of its archive.
 #[derive(Clone, Copy, PartialEq, Eq)]

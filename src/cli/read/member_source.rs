@@ -4,7 +4,7 @@ use std::io::{self, BufRead, BufReader, Cursor, Read};
 use std::ops::ControlFlow;
 
 use veritar_core::{ArchiveCondition, Entry, KnownSecrets, Limits, TextReader, decode_text, escaped, to_usize};
-use veritar_envelope::{TrustPolicy, Unwrapped, open_layers};
+use veritar_envelope::{LayerOptions, Unwrapped, open_layers};
 use veritar_io::{ArchivePath, MemorySource};
 use veritar_report::is_json_listing;
 use veritar_verify::{
@@ -126,7 +126,7 @@ fn is_compressed_listing(path: &ArchivePath, start: &[u8]) -> bool {
         return false;
     }
     let source = Box::new(MemorySource::new(start.to_vec()));
-    let opened = open_layers(source, &Limits::default(), &TrustPolicy::default(), &mut KnownSecrets::default(), 1);
+    let opened = open_layers(source, &LayerOptions::within(&Limits::default()), &mut KnownSecrets::default());
     let Ok(Unwrapped::Readable(mut stack)) = opened else { return false };
     !stack.formats.is_empty() && stack.layer.peek(to_usize(START_BYTES)).is_ok_and(is_reformatted_listing)
 }

@@ -10,5 +10,4 @@ pub(crate) mod member_source;
 pub(crate) mod other_files;
 pub(crate) mod saved_reports;
 pub(crate) mod search;
-pub(crate) mod restorable;
 pub(crate) mod stored;

@@ -2,12 +2,11 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use veritar_audit::Verified;
 use veritar_audit::include_failed_backups;
 use veritar_history::{Grouping, OtherFile};
 use veritar_io::ArchivePath;
 use veritar_verify::FoundArchives;
-
-use super::batch::Verified;
 
 #[derive(Default)]
 pub(crate) struct OtherFiles {
@@ -24,7 +23,7 @@ impl OtherFiles {
         path: &ArchivePath,
         verified: Verified,
     ) -> Option<Verified> {
-        let outermost = verified.outcomes.as_ref().ok().and_then(|outcomes| outcomes.first());
+        let outermost = verified.outcome.as_ref().ok().map(|outcome| outcome.outer.first().unwrap_or(outcome));
         let other_file = outermost.and_then(|outcome| outcome.facts.other_file);
         let has_members = outermost.is_some_and(|outcome| outcome.totals.is_some());
         if !found.is_unconfirmed(path) || (other_file.is_none() && has_members) {

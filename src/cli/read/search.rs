@@ -22,9 +22,9 @@ pub(crate) fn prepare(
     named: &[ArchivePath],
     own_rules: &[Arc<RuleSet>],
 ) -> Result<FoundArchives, CliError> {
-    let exclusions = Exclusions::new(&typed.exclude, named)
-        .map_err(|invalid| CliError::Usage(format!("--exclude-path: {invalid}")))?;
-    Ok(FoundArchives::new(exclusions, own_rules))
+    let exclusions =
+        Exclusions::new(&typed.exclude).map_err(|invalid| CliError::Usage(format!("--exclude-path: {invalid}")))?;
+    Ok(FoundArchives::new(exclusions.below(named), own_rules))
 }
 
 /// Reports how many files `--exclude-path` left out, so that the user does not assume that they were checked.

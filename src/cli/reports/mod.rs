@@ -7,7 +7,7 @@ pub(crate) mod report_file;
 pub(crate) mod rows;
 pub(crate) mod run_log;
 pub(crate) mod salvaged;
-pub(crate) mod spool;
+pub(crate) mod line_file;
 
 use std::ffi::OsString;
 use std::fs::OpenOptions;

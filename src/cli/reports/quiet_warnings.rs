@@ -5,7 +5,7 @@ use veritar_core::code::Code;
 use veritar_core::{Finding, base_name_str, counted, escaped, escaped_message};
 
 use veritar_report::escape_workflow_commands;
-use veritar_verify::{Verdict, Verification};
+use veritar_verify::{Outcome, Verdict};
 
 use crate::cli::terminal::output;
 
@@ -35,7 +35,7 @@ impl QuietWarnings {
         Self { lowered, ..Self::default() }
     }
 
-    pub(super) fn add(&mut self, verified: &Verification) {
+    pub(super) fn add(&mut self, verified: &Outcome) {
         if verified.verdict != Verdict::Pass {
             return;
         }
@@ -46,7 +46,7 @@ impl QuietWarnings {
             verified.findings.iter().filter(|finding| is_alarming(finding, &self.lowered)).collect();
         alarms.sort_by_key(|finding| finding.precedence());
         self.omitted += alarms.len().saturating_sub(MAX_PER_ARCHIVE);
-        for (code, severity, count) in verified.contents.unlisted.iter() {
+        for (code, severity, count) in verified.unlisted.iter() {
             if alarms.iter().any(|alarm| (alarm.code, alarm.severity) == (code, severity)) {
                 self.omitted = self.omitted.saturating_add(veritar_core::to_usize(count));
             }

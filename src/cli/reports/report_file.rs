@@ -15,7 +15,7 @@ use veritar_report::TextWriter as _;
 use veritar_report::is_report;
 use veritar_verify::resolved_path;
 
-use super::spool::Spool;
+use super::line_file::LineFile;
 use crate::cli::args::inputs::{Inputs, metadata_of};
 use crate::cli::terminal::exit::CliError;
 use crate::cli::terminal::output;
@@ -114,7 +114,7 @@ impl<'a, F: ValueEnum> ReportFile<'a, F> {
         }
     }
 
-    fn store(&self, report: &mut Spool, target: Destination) -> io::Result<()> {
+    fn store(&self, report: &mut LineFile, target: Destination) -> io::Result<()> {
         match target {
             Destination::Stream if self.path == Path::new("/dev/stdout") => report.copy_to(&mut output::raw()),
             Destination::Stream => report.copy_to(&mut OpenOptions::new().append(true).open(&self.path)?),
@@ -182,8 +182,8 @@ impl Destination {
     }
 }
 
-fn render_to_spool(render: impl FnOnce(&mut dyn Write) -> io::Result<()>) -> io::Result<Spool> {
-    let mut report = Spool::default();
+fn render_to_spool(render: impl FnOnce(&mut dyn Write) -> io::Result<()>) -> io::Result<LineFile> {
+    let mut report = LineFile::default();
     let mut out = BufWriter::with_capacity(64 << 10, &mut report);
     render(&mut out)?;
     out.flush()?;
@@ -204,7 +204,7 @@ enum OnExisting {
 
 /// Writes the report to a temporary file in the same directory, and moves it to `path` atomically.
 fn publish(
-    report: &mut Spool,
+    report: &mut LineFile,
     path: &Path,
     permissions: Option<Permissions>,
     on_existing: OnExisting,
@@ -243,7 +243,7 @@ fn is_out_of_space(error: &io::Error) -> bool {
 }
 
 /// Overwrites an earlier report in place.
-fn overwrite(report: &mut Spool, path: &Path, earlier: &Metadata) -> io::Result<()> {
+fn overwrite(report: &mut LineFile, path: &Path, earlier: &Metadata) -> io::Result<()> {
     let mut file = OpenOptions::new().write(true).open(path)?;
     if !is_same_file(&file.metadata()?, earlier) {
         return Err(io::Error::other("another file was created at this path during the run"));

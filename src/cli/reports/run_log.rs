@@ -24,9 +24,9 @@ use veritar_report::{
 use veritar_verify::VerifyOptions;
 
 use super::html_series::SeriesOfArchives;
+use super::line_file::LineFile;
 use super::pipeline::PipelineFormat;
 use super::quiet_warnings::QuietWarnings;
-use super::spool::Spool;
 use super::{Reports, current_directory, write_evidence};
 use crate::cli::args::{RunArgs, VerdictFormat};
 use crate::cli::terminal::exit::Exit;
@@ -54,10 +54,10 @@ pub(crate) struct RunLog<'a> {
 struct SpooledResults {
     /// Whether any report is written at the end. If not, nothing is stored.
     is_needed: bool,
-    text: Spool,
+    text: LineFile,
     /// The text in the format `short`, if a report needs it.
-    short: Option<Spool>,
-    archives: Spool,
+    short: Option<LineFile>,
+    archives: LineFile,
     grouping: Grouping,
     /// The first error from storing a result, which is reported when the reports are written.
     error: Option<io::Error>,
@@ -66,7 +66,7 @@ struct SpooledResults {
 impl<'a> RunLog<'a> {
     pub(crate) fn new(reports: Reports<'a>, typed: &RunArgs, verbose: bool, is_single: bool) -> Self {
         let is_needed = reports.has_files() || !is_streamed(reports.format);
-        let short = reports.has(VerdictFormat::Short).then(Spool::default);
+        let short = reports.has(VerdictFormat::Short).then(LineFile::default);
         Self {
             reports,
             verbose,
@@ -77,9 +77,9 @@ impl<'a> RunLog<'a> {
             single: is_single.then(Vec::new),
             spooled: SpooledResults {
                 is_needed,
-                text: Spool::default(),
+                text: LineFile::default(),
                 short,
-                archives: Spool::default(),
+                archives: LineFile::default(),
                 grouping: Grouping::default(),
                 error: None,
             },

@@ -1,14 +1,14 @@
 //! Shows a progress bar on the terminal while archives are read.
 
 use std::io;
+use std::sync::Arc;
 use std::sync::mpsc::{Receiver, RecvTimeoutError, Sender, channel};
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::thread::JoinHandle;
 use std::time::Duration;
 
 use indicatif::{ProgressBar, ProgressStyle};
+use veritar_audit::BatchProgress;
 use veritar_core::escaped;
-use veritar_verify::Progress;
 
 use super::shown_bar;
 
@@ -18,75 +18,6 @@ const REFRESH_INTERVAL: Duration = Duration::from_millis(100);
 
 /// Terminals with fewer columns get a short bar, because a line that wraps would be repeated at each update.
 const WIDE_COLUMNS: u16 = 110;
-
-/// The combined progress of several archives. For finished archives, only the totals are kept.
-#[derive(Default)]
-pub(crate) struct BatchProgress {
-    archives: usize,
-    /// The total size, or `None` if the size of any archive is unknown.
-    total_bytes: Option<u64>,
-    state: Mutex<BatchState>,
-}
-
-#[derive(Default)]
-struct BatchState {
-    read_bytes: u64,
-    members: u64,
-    running: Vec<Arc<Progress>>,
-}
-
-impl BatchProgress {
-    /// Tracks archives with the given sizes.
-    pub(crate) fn new(bytes: impl ExactSizeIterator<Item = Option<u64>>) -> Self {
-        Self { archives: bytes.len(), total_bytes: bytes.sum(), state: Mutex::default() }
-    }
-
-    /// Tracks a single archive.
-    pub(crate) fn of(archive: &Arc<Progress>) -> Arc<Self> {
-        let state = BatchState { running: vec![Arc::clone(archive)], ..BatchState::default() };
-        Arc::new(Self { archives: 1, total_bytes: None, state: Mutex::new(state) })
-    }
-
-    /// Registers an archive that is about to be read, and returns its own progress counter.
-    pub(crate) fn start(&self, bytes: Option<u64>) -> Arc<Progress> {
-        let progress = Arc::new(Progress::of_bytes(bytes));
-        self.state().running.push(Arc::clone(&progress));
-        progress
-    }
-
-    /// Adds the counters of a finished archive to the totals.
-    pub(crate) fn end(&self, progress: &Arc<Progress>) {
-        let mut state = self.state();
-        state.read_bytes += progress.read_bytes();
-        state.members += progress.members();
-        state.running.retain(|running| !Arc::ptr_eq(running, progress));
-    }
-
-    fn state(&self) -> MutexGuard<'_, BatchState> {
-        self.state.lock().unwrap_or_else(PoisonError::into_inner)
-    }
-
-    /// Whether members are being read. Before that, a passphrase may still be asked for, and the size of a single
-    /// archive is unknown.
-    fn is_walking(&self) -> bool {
-        let state = self.state();
-        state.members > 0 || state.running.iter().any(|archive| archive.is_walking())
-    }
-
-    fn total_bytes(&self) -> Option<u64> {
-        if self.archives > 1 { self.total_bytes } else { self.state().running.first()?.total_bytes() }
-    }
-
-    fn show(&self, bar: &ProgressBar) {
-        let state = self.state();
-        bar.set_position(state.read_bytes + state.running.iter().map(|archive| archive.read_bytes()).sum::<u64>());
-        let members = state.members + state.running.iter().map(|archive| archive.members()).sum::<u64>();
-        bar.set_message(match &state.running[..] {
-            [archive] if self.archives == 1 => format!("{members} members, {}", path_end(&archive.member(), 40)),
-            _ => format!("{members} members"),
-        });
-    }
-}
 
 /// Shows a bar until it is dropped.
 pub(crate) struct Bar(Option<(Sender<()>, JoinHandle<()>)>);
@@ -124,7 +55,12 @@ fn show_until_dropped(progress: &BatchProgress, name: &str, dropped: &Receiver<(
     let bar = bar(progress.total_bytes(), name);
     shown_bar::set(Some(bar.clone()));
     while !is_dropped_within(REFRESH_INTERVAL) {
-        progress.show(&bar);
+        let (bytes, members) = progress.bytes_and_members();
+        bar.set_position(bytes);
+        bar.set_message(match progress.member() {
+            Some(path) => format!("{members} members, {}", path_end(&path, 40)),
+            None => format!("{members} members"),
+        });
     }
     bar.finish_and_clear();
     shown_bar::set(None);

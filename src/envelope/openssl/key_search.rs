@@ -41,6 +41,8 @@ pub(super) struct KeySearch<'a> {
     salt: &'a [u8],
     sample: &'a [u8],
     limits: &'a Limits,
+    /// The options that the user has stated.
+    options: Option<OpensslOptions>,
     derivations: Vec<KeyDerivation>,
     /// Whether the budget has ruled out any derivation.
     is_shortened: bool,
@@ -50,10 +52,10 @@ pub(super) struct KeySearch<'a> {
 }
 
 impl<'a> KeySearch<'a> {
-    pub(super) fn new(head: &'a [u8], limits: &'a Limits) -> Self {
+    pub(super) fn new(head: &'a [u8], limits: &'a Limits, options: Option<OpensslOptions>) -> Self {
         let usual =
             USUAL_DERIVATIONS.map(|(digest, count)| KeyDerivation { digest, iterations: NonZeroU32::new(count) });
-        let stated = limits.openssl_options().map(|options| options.derivation);
+        let stated = options.map(|options| options.derivation);
         let mut derivations = Vec::from_iter(stated);
         derivations.extend(usual.into_iter().filter(|derivation| Some(*derivation) != stated));
         let last_match = *LAST_MATCH.lock().unwrap_or_else(PoisonError::into_inner);
@@ -66,6 +68,7 @@ impl<'a> KeySearch<'a> {
             salt,
             sample: before_repetition(ciphertext),
             limits,
+            options,
             is_shortened: derivations.len() < count,
             derivations,
             data_key_file: None,
@@ -159,7 +162,7 @@ impl<'a> KeySearch<'a> {
     fn ciphers(&self, derivation: KeyDerivation) -> Vec<OpensslOptions> {
         let usual =
             OpensslOptions::KEY_SIZES.map(|key_bytes| OpensslOptions { key_bytes, mode: AesMode::Cbc, derivation });
-        let stated = self.limits.openssl_options().filter(|stated| stated.mode == AesMode::Ctr);
+        let stated = self.options.filter(|stated| stated.mode == AesMode::Ctr);
         usual.into_iter().chain(stated.map(|stated| OpensslOptions { derivation, ..stated })).collect()
     }
 }

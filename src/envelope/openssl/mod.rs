@@ -36,6 +36,7 @@ pub(crate) fn open(
     inner: Box<dyn Layer>,
     depth: Depth,
     limits: &Limits,
+    stated: Option<OpensslOptions>,
     secrets: &mut dyn SecretProvider,
 ) -> io::Result<OpenedLayer> {
     let form = BinaryForm::new(inner)?;
@@ -51,7 +52,7 @@ pub(crate) fn open(
         return close_unopened(binary.into_stream(), report);
     }
 
-    let mut search = KeySearch::new(head, limits);
+    let mut search = KeySearch::new(head, limits, stated);
     let Some(found) = search.run(secrets)? else {
         if search.has_empty_data_key() {
             add_damage(
@@ -67,7 +68,7 @@ pub(crate) fn open(
         return close_unopened(binary.into_stream(), report);
     };
     secrets.note_used(UsedSecret::passphrase(&found.passphrase, 0));
-    describe(&mut report, &found, limits);
+    describe(&mut report, &found, stated);
     if is_base64 {
         report.details.push(("armor", "base64; offsets refer to the decoded bytes".to_owned()));
     }
@@ -77,10 +78,10 @@ pub(crate) fn open(
     Ok(OpenedLayer::Readable(Box::new(BufferedSource::new(payload))))
 }
 
-fn describe(report: &mut LayerReport, found: &FoundKey, limits: &Limits) {
+fn describe(report: &mut LayerReport, found: &FoundKey, stated: Option<OpensslOptions>) {
     report.details.push(("cipher", found.options.cipher().to_uppercase()));
     report.details.push(("s2k", found.options.derivation.to_string()));
-    report.details.extend(limits.openssl_options().map(|stated| (OpensslOptions::STATED_DETAIL, stated.to_string())));
+    report.details.extend(stated.map(|stated| (OpensslOptions::STATED_DETAIL, stated.to_string())));
     if found.is_from_data_key {
         report.details.push((OpensslOptions::DATA_KEY_DETAIL, "from the .dek file".to_owned()));
     }

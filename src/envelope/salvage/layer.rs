@@ -81,7 +81,9 @@ impl StrictResult {
         context: &mut SalvageContext<'_>,
     ) -> io::Result<Self> {
         let source: Box<dyn Source> = Box::new(MemorySource::new(input.bytes.clone()));
-        let opened = open_layer(format, Box::new(source), depth, &context.limits, context.trust, context.secrets, 1)?;
+        let (trust, openssl_enc) = (context.trust.clone(), context.openssl_enc);
+        let options = crate::LayerOptions { trust, openssl_enc, ..crate::LayerOptions::within(&context.limits) };
+        let opened = open_layer(format, Box::new(source), depth, &options, context.secrets)?;
         let (content, mut reports) = match opened {
             OpenedLayer::Unreadable(reports) => (None, reports),
             OpenedLayer::Readable(layer) => {

@@ -98,6 +98,8 @@ pub struct SalvageContext<'a> {
     pub effort: Effort,
     /// Whether content that fails its authentication is kept.
     pub trust: &'a TrustPolicy,
+    /// The options of `openssl enc` that are tried in addition to the usual ones.
+    pub openssl_enc: Option<veritar_core::OpensslOptions>,
     /// The keys of encrypted layers.
     pub secrets: &'a mut dyn SecretProvider,
     /// Recognises the header of a member.

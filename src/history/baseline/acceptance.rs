@@ -4,7 +4,6 @@ use std::fmt;
 
 use jiff::Timestamp;
 use jiff::tz::Offset;
-use veritar_core::shell_quoted;
 
 use crate::census::is_inside;
 
@@ -107,8 +106,12 @@ impl AcceptedLoss {
 
     /// Returns the option as the user types it.
     pub fn option(&self) -> String {
-        let separator = if self.item.starts_with('-') { "=" } else { " " };
-        format!("--accept-loss{separator}{}", shell_quoted(&self.to_string()))
+        self.remedy().option()
+    }
+
+    /// Returns the acceptance as the remedy of a finding.
+    pub fn remedy(&self) -> veritar_core::Remedy {
+        veritar_core::Remedy::AcceptLoss(self.to_string())
     }
 
     pub(super) fn is_for_all_items(&self) -> bool {

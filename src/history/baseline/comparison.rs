@@ -17,7 +17,7 @@ use super::moves::{Move, Moves};
 use super::returns::SupersededLoss;
 use super::sealing::sealed;
 use super::severity::{LossCause, is_substantial};
-use super::stored_items::{self, StoredItems};
+
 use super::tracked::{Absence, Tracked, is_remainder};
 use crate::census::{Census, Item, ItemKey, ItemKind, Naming, ancestors, inside, is_zero};
 
@@ -49,13 +49,18 @@ pub struct Baseline {
     /// The lost items, the most severe first. Those inside a lost item are left out, unless they are databases.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub losses: Vec<Loss>,
-    #[serde(flatten, with = "stored_items")]
-    #[schemars(with = "StoredItems")]
-    pub(super) items: BTreeMap<String, Tracked>,
-    /// If there are thousands of items, this has all as JSON in gzip and base64, and `items` has only lost ones.
+    /// The known items, by their paths.
+    pub(crate) items: BTreeMap<String, Tracked>,
+    /// Earlier releases have the directories of years and months here.
+    #[serde(skip_serializing_if = "BTreeMap::is_empty")]
+    pub(crate) periods: BTreeMap<String, Tracked>,
+    /// Earlier releases have the tables of a swarm and the repositories of DTR here.
+    #[serde(skip_serializing_if = "BTreeMap::is_empty")]
+    pub(crate) objects: BTreeMap<String, Tracked>,
+    /// If there are thousands of items, this has them as JSON in gzip and base64, and `items` is empty.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub(super) packed_items: Option<String>,
-    /// The same for the objects of products, which are then not in `packed_items`.
+    /// Earlier releases pack the objects of products separately.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub(super) packed_objects: Option<String>,
     /// The losses whose place other data has taken.
@@ -69,7 +74,7 @@ pub struct Baseline {
     /// The baselines of joined series, with the items that no later backup has had. They stay separate because their
     /// names can have another salt.
     #[serde(skip_serializing_if = "Vec::is_empty")]
-    pub(super) joined: Vec<Baseline>,
+    pub(crate) joined: Vec<Baseline>,
     /// The archives of earlier releases that were read for the comparison, because their receipts have no baseline.
     #[serde(skip_serializing_if = "BTreeSet::is_empty")]
     pub read_archives: BTreeSet<String>,
@@ -265,9 +270,6 @@ impl Baseline {
     /// Compares the census of the next intact backup with the baseline, and updates [`Self::losses`]. Returns the
     /// largest loss of each archive that is no longer protected because of newer ones.
     pub fn add(&mut self, census: &Census, backup: Sighting, choices: &ItemChoices) -> Vec<Loss> {
-        if census.version != Census::VERSION {
-            return Vec::new();
-        }
         debug_assert!(self.packed_items.is_none());
         let census = &*census.with_all_items();
         let is_in_joined = |name: &&String| self.joined.iter().any(|joined| joined.knows(name));

@@ -215,7 +215,7 @@ impl Loss {
     pub fn broad_acceptance(&self, accepted: &AcceptedLoss, series: &str) -> Finding {
         let message = format!("{}, which `--accept-loss {}` hides", self.describe(), shell_quoted(&accepted.item));
         let fix = format!("Check that this loss is intended, and replace the option with `{}`.", self.option(series));
-        Finding { fix: Some(fix), ..Finding::new(&code::LOSS_BROAD_ACCEPTANCE, Location::whole(), message) }
+        Finding::new(&code::LOSS_BROAD_ACCEPTANCE, Location::whole(), message).with_fix(fix)
     }
 }
 

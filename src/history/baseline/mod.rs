@@ -17,7 +17,6 @@ mod refills;
 mod returns;
 mod sealing;
 mod severity;
-mod stored_items;
 mod tracked;
 
 pub use acceptance::{AcceptedLoss, ItemChoices};

@@ -15,9 +15,6 @@ use super::tracked::Tracked;
 /// A baseline with more items is packed.
 const MAX_PLAIN_ITEMS: usize = 2560;
 
-/// This many lost items stay readable even then, so that an earlier release still keeps their last copies.
-const PLAIN_LOSSES: usize = 640;
-
 /// No baseline has as much text.
 const MAX_UNPACKED_BYTES: u64 = 256 << 20;
 
@@ -30,12 +27,9 @@ impl Baseline {
         if self.items.len() <= MAX_PLAIN_ITEMS {
             return;
         }
-        let (objects, others) = self.items.iter().partition(|(_, tracked)| tracked.is_hidden_object());
-        if let (Ok(packed_objects), Ok(packed_items)) = (packed(&objects), packed(&others)) {
+        if let Ok(packed_items) = packed(&self.items) {
             self.packed_items = Some(packed_items);
-            self.packed_objects = (!objects.is_empty()).then_some(packed_objects);
-            let lost = self.losses.iter().filter_map(|loss| self.items.remove_entry(&loss.name));
-            self.items = lost.take(PLAIN_LOSSES).collect();
+            self.items.clear();
         }
     }
 
@@ -54,7 +48,7 @@ impl Baseline {
     }
 }
 
-fn packed(items: &BTreeMap<&String, &Tracked>) -> io::Result<String> {
+fn packed(items: &BTreeMap<String, Tracked>) -> io::Result<String> {
     let mut out = BufWriter::new(GzEncoder::new(Vec::new(), Compression::default()));
     serde_json::to_writer(&mut out, items)?;
     Ok(BASE64_STANDARD.encode(out.into_inner()?.finish()?))

@@ -33,7 +33,7 @@ const WARNING_BACKUPS: u64 = 5;
 /// An item of the baseline.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(default)]
-pub(super) struct Tracked {
+pub(crate) struct Tracked {
     /// The item in the last backup that had it.
     pub(super) item: Item,
     rank: Rank,
@@ -317,12 +317,6 @@ impl Tracked {
 
     pub(super) fn is_lost(&self) -> bool {
         self.absence.as_ref().is_some_and(|absence| absence.is_loss)
-    }
-
-    /// Whether earlier releases must not see the item. They count no objects, and would take each for lost. They do get
-    /// those that are lost, so that they keep their last copies.
-    pub(super) fn is_hidden_object(&self) -> bool {
-        self.item.object.is_some() && !self.is_lost()
     }
 
     /// Whether the latest census neither has the item nor proves its absence.

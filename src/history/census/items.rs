@@ -23,8 +23,8 @@ pub(crate) const LOST_FACTOR: u64 = 10;
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(default)]
 pub struct Census {
-    /// The version of the way in which items are named and counted. Only equal versions are compared.
-    pub(crate) version: u32,
+    /// The version of the way in which items are named and counted.
+    pub(crate) version: crate::schema::Schema,
     /// The items by their paths, with `*` for dates and versions. A table is below its database. The empty path is the
     /// whole backup.
     pub items: BTreeMap<String, Item>,
@@ -46,7 +46,7 @@ pub struct Census {
     /// The items that were left out, by their class and the path of their parent.
     #[serde(skip_serializing_if = "BTreeMap::is_empty")]
     pub(crate) gaps: BTreeMap<ItemClass, BTreeMap<String, Gap>>,
-    /// The rank from which directories and inner archives may be left out. It only counts if there are no `gaps`.
+    /// The rank from which directories and inner archives may be left out. Only earlier releases write it.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub(crate) directory_cut: Option<Rank>,
     /// The same for databases and unread members.
@@ -73,8 +73,6 @@ pub struct Census {
 }
 
 impl Census {
-    pub(crate) const VERSION: u32 = 1;
-
     /// Returns the census with its years, months, objects and keys among the items.
     pub(crate) fn with_all_items(&self) -> Cow<'_, Self> {
         let mut census = Cow::Borrowed(self);
@@ -204,10 +202,6 @@ pub(crate) struct Rank(u32);
 impl Rank {
     pub(crate) fn of(name: &str) -> Self {
         Self(short_hash(name.rsplit('/').next().unwrap_or_default().as_bytes()).into()).below(name)
-    }
-
-    pub(super) fn first_inside(parent: &str) -> Self {
-        Self(1 << u16::BITS).below(parent)
     }
 
     /// Returns the rank that the same item has inside `parent`.

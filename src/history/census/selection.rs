@@ -6,7 +6,7 @@ use std::collections::BTreeMap;
 use veritar_core::parent_path_str;
 
 use super::gaps::{Gap, GapNames, ItemClass, NameHashes, name_hash};
-use super::items::{Census, Item, ItemKind, Rank};
+use super::items::{Census, Item, ItemKind};
 use super::paths::{inside, with_parents};
 use super::place::joined;
 use super::summary::summarize_directories;
@@ -171,7 +171,7 @@ impl Selections {
     }
 
     pub(super) fn into_census(self) -> Census {
-        let mut census = Census { version: Census::VERSION, ..Census::default() };
+        let mut census = Census::default();
         for (class, mut selection) in self.0 {
             selection.reduce(class, &[]);
             census.objects.extend(selection.items.extract_if(.., |_, item| item.object.is_some()));
@@ -185,16 +185,9 @@ impl Selections {
 
 impl Census {
     pub(super) fn add_gaps(&mut self, class: ItemClass, mut gaps: BTreeMap<String, Gap>) {
-        let Some(first_rank) = gaps.keys().map(|place| Rank::first_inside(place)).min() else { return };
-        let cut = match class {
-            ItemClass::Tables => &mut self.table_cut,
-            ItemClass::Directories => &mut self.directory_cut,
-            ItemClass::Databases | ItemClass::Unread => &mut self.database_cut,
-            ItemClass::Periods => &mut self.period_cut,
-            ItemClass::Named => &mut self.named_cut,
-        };
-        *cut = Some(cut.map_or(first_rank, |cut| cut.min(first_rank)));
-
+        if gaps.is_empty() {
+            return;
+        }
         let known = self.gaps.entry(class).or_default();
         for (_, gap) in gaps.iter_mut().filter(|(place, _)| known.contains_key(*place)) {
             gap.names = GapNames::Unknown;

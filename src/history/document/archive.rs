@@ -11,12 +11,13 @@ use jiff::Timestamp;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 use veritar_core::code::{self, Code, Severity};
-use veritar_core::{FindingKind, GivenDigest, Precedence, with_member};
+use veritar_core::known::{product, recorded};
+use veritar_core::{FindingKind, GivenDigest, Precedence, Remedy, with_member};
 
 use super::{ChainPosition, Database, Overall, RegistryBlobs, RunFinding, SeriesJob, TextOrBytes};
 use crate::backup_time::BackupTime;
 use crate::baseline::Baseline;
-use crate::facts::Facts;
+use crate::facts::{Facts, Packaging};
 use crate::trend::Shrinkage;
 
 /// One archive. If it could not be read, only `source`, `verdict` and `error` are meaningful.
@@ -81,7 +82,7 @@ pub struct ArchiveRecord {
     /// the backup of a product that restores its databases itself.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub databases: Vec<Database>,
-    /// The facts by which backups are compared. Records of earlier releases have none.
+    /// The facts by which backups are compared. Reports of the first release have none.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub facts: Option<Facts>,
     /// The private keys and tokens in the archive.
@@ -144,6 +145,20 @@ pub struct ArchiveRecord {
 }
 
 impl ArchiveRecord {
+    /// Returns the facts about the archive. They are empty if it could not be read.
+    pub fn facts(&self) -> &Facts {
+        self.facts.as_ref().unwrap_or(Facts::none())
+    }
+
+    /// Returns how the archive is packed, compressed and encrypted.
+    pub fn packaging(&self) -> &Packaging {
+        self.facts().packaging()
+    }
+
+    /// Returns all dumps and databases, including the backup itself if it is one.
+    pub fn all_databases(&self) -> Vec<Database> {
+        [&self.databases[..], &self.facts().other_databases].concat()
+    }
     /// Returns the checksum lists that the archive does not match, and that are not next to it.
     pub fn failed_lists(&self) -> Vec<GivenDigest> {
         let failed = self.compared.iter().filter(|compared| compared.separate_list && compared.agrees == Some(false));
@@ -159,7 +174,7 @@ impl ArchiveRecord {
     /// earlier releases, then only describes volumes.
     pub fn hides_restored_files(&self) -> bool {
         let is_of_duplicity =
-            self.rules.iter().any(|rules| rules.product == "duplicity") && self.packaging().is_directory();
+            self.rules.iter().any(|rules| rules.product == product::DUPLICITY) && self.packaging().is_directory();
         is_of_duplicity && self.duplicity().is_none_or(|chain| chain.bytes.is_none())
     }
 
@@ -337,7 +352,7 @@ pub struct Finding {
     pub kind: Option<FindingKind>,
     /// Present if the finding comes from the user's rules or from a raised severity, so that it shows no damage.
     #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub policy: Option<super::Policy>,
+    pub policy: Option<veritar_core::Policy>,
     /// A description of what was found.
     pub message: String,
     /// The path of the member that the finding is about.
@@ -379,7 +394,7 @@ impl From<&veritar_core::Finding> for Finding {
             code: Cow::Borrowed(finding.code.id),
             severity: finding.severity,
             kind: Some(finding.kind()),
-            policy: None,
+            policy: finding.policy,
             message: finding.message.clone(),
             entry: path(&finding.location.entry),
             offset: finding.location.offset,
@@ -520,21 +535,29 @@ pub fn is_origin(series: &str, facts: &BTreeMap<String, String>, name: &str) -> 
     if name.is_empty() {
         return false;
     }
-    let is_host = facts.get("host").is_some_and(|host| host == name);
-    let mut identifiers = ["cluster", "node", "replica", "machine"].into_iter().filter_map(|fact| facts.get(fact));
+    let is_host = facts.get(recorded::HOST).is_some_and(|host| host == name);
+    let mut identifiers = [recorded::CLUSTER, recorded::NODE, recorded::REPLICA, recorded::MACHINE]
+        .into_iter()
+        .filter_map(|fact| facts.get(fact));
     series == name || is_host || identifiers.any(|identifier| identifier.starts_with(name))
 }
 
 impl Finding {
-    /// Returns the code of a warning. Returns `None` for other findings, and for codes that this version does not know.
-    pub fn warning_code(&self) -> Option<&'static Code> {
-        if self.severity == Severity::Warning { code::find(&self.code) } else { None }
-    }
-
     /// Returns the path of the member that the finding is about, in the form of [`Database::member`].
     pub(crate) fn member_path(&self) -> Vec<u8> {
         let path = self.entry.clone().and_then(|path| path.into_bytes().ok()).unwrap_or_default();
         veritar_core::normalized(&path).into_owned()
+    }
+
+    /// Returns the advice, unless the record has none.
+    pub fn advice(&self) -> Option<String> {
+        (!self.help.is_empty()).then(|| self.help.to_string())
+    }
+
+    /// Returns the remedy that the advice offers. A record has only its wording.
+    pub fn remedy(&self) -> Option<Remedy> {
+        let possible = [self.member().map(Remedy::SkipContent), Remedy::of_code(self.known_code())];
+        possible.into_iter().flatten().find(|remedy| self.help.contains(&remedy.option()))
     }
 
     /// Returns the path of the member as it is stored.

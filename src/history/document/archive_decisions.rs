@@ -7,9 +7,10 @@ use std::collections::BTreeMap;
 use jiff::Timestamp;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
-use veritar_core::{PrintedCommand, escaped_message, shell_quoted};
+use veritar_core::known::recorded;
+use veritar_core::{PrintedCommand, escaped_message};
 
-use super::{ArchiveRecord, ChainPosition, LevelBasis, Receipt};
+use super::{Answer, ArchiveRecord, ChainPosition, LevelBasis, Receipt};
 
 /// The decisions of `series --expire` and `series --full`. Each archive is listed with its creation time, which
 /// distinguishes it from a later one with the same name.
@@ -72,28 +73,26 @@ impl ArchiveDecisions {
         if let Some(chain) = &mut receipt.possible_chain {
             chain.doubted.take_if(|doubted| self.full.contains_key(doubted));
         }
-        for archive in self.expired.keys() {
-            receipt.forget_advice("--expire", archive);
+        let is_full = self.is_full(receipt);
+        for finding in &receipt.run_findings {
+            let is_answered = match &finding.answer {
+                Some(Answer::Full(archive)) => is_full && *archive == receipt.archive,
+                Some(Answer::Expire(archive)) => self.expired.contains_key(archive),
+                None => false,
+            };
+            receipt.new_warnings.retain(|warning| !is_answered || *warning != finding.message);
         }
-        if !self.is_full(receipt) {
+        if !is_full {
             return;
         }
         receipt.level = Some(LevelBasis::Stated);
         receipt.possible_chain = None;
-        receipt.facts.remove(Receipt::RETENTION_FACT);
-        receipt.forget_advice("--full", &receipt.archive.clone());
+        receipt.facts.remove(recorded::RETENTION);
+
         if receipt.may_be_incremental() {
             let ChainPosition { snapshot, unlisted_files, .. } = receipt.chain.take().unwrap_or_default();
             receipt.chain = Some(ChainPosition { snapshot, unlisted_files, ..ChainPosition::default() });
         }
-    }
-}
-
-impl Receipt {
-    /// Removes the warnings that advise an option which the user has given since.
-    fn forget_advice(&mut self, option: &str, archive: &str) {
-        let advice = format!("{option} {}`", shell_quoted(archive));
-        self.new_warnings.retain(|warning| !warning.contains(&advice));
     }
 }
 

@@ -3,6 +3,7 @@
 //! There are two sources for these facts. The rules *capture* some from the content of the archive. Others are
 //! *recorded* in the receipt.
 
+use veritar_core::known::{Capture, CapturedValue, capture, recorded};
 use veritar_core::{base_name_str, parent_path_str};
 
 use super::ArchiveRecord;
@@ -12,13 +13,13 @@ impl ArchiveRecord {
     /// Returns the identifier of the cluster that the archive comes from. If the archive does not state it or cannot be
     /// read, it is taken from the receipt.
     pub fn cluster(&self) -> Option<&str> {
-        self.captured("cluster").or_else(|| self.recorded("cluster"))
+        self.captured(capture::CLUSTER).or_else(|| self.recorded(recorded::CLUSTER))
     }
 
     /// Whether `name` identifies the origin of the archive. It can be the series, the host, or a prefix of the
     /// identifier of the cluster or node.
     pub fn is_of(&self, name: &str) -> bool {
-        let captured = ["cluster", "node"].into_iter().filter_map(|fact| self.captured(fact));
+        let captured = [capture::CLUSTER, capture::NODE].into_iter().filter_map(|fact| self.captured(fact));
         captured.chain(self.cluster()).any(|id| id.starts_with(name))
             || self.receipt.as_ref().is_some_and(|receipt| receipt.is_of(name))
     }
@@ -30,12 +31,12 @@ impl ArchiveRecord {
 
     /// Returns the version of the product that wrote the archive. For a Swarm backup, this is the engine version.
     pub fn version(&self) -> Option<&str> {
-        self.captured("version").or_else(|| self.captured("engine"))
+        self.captured(capture::VERSION).or_else(|| self.captured(capture::ENGINE))
     }
 
     /// Returns a value that the rules captured from the archive, such as `node` or `cluster`.
-    pub fn captured(&self, name: &str) -> Option<&str> {
-        self.rules.iter().find_map(|rules| rules.captures.get(name)).map(String::as_str)
+    pub fn captured<V: CapturedValue + ?Sized>(&self, capture: Capture<V>) -> Option<V::Parsed<'_>> {
+        capture.find_in(self.rules.iter().flat_map(|rules| &rules.captures))
     }
 
     /// Returns the name of the database, if the archive is one dump that states it.

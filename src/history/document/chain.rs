@@ -7,6 +7,8 @@ use std::ops::Not;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
+use veritar_core::known::recorded;
+
 use super::Receipt;
 
 /// The place of a backup in the chain of an incremental job.
@@ -58,9 +60,6 @@ pub enum LevelBasis {
 }
 
 impl Receipt {
-    /// The name of the [fact](Self::facts) which says that a read error has kept the run from the earlier receipts.
-    pub const NOT_COMPARED_FACT: &str = "not-compared";
-
     /// Whether a version before 0.2.0 has suspected that the job makes increments, and the user has not settled that.
     pub fn has_open_doubt(&self) -> bool {
         self.possible_chain.as_ref().is_some_and(|chain| chain.doubted.is_some())
@@ -68,7 +67,7 @@ impl Receipt {
 
     /// Whether the run has seen the earlier receipts. If not, its archive replaces none.
     pub fn was_compared(&self) -> bool {
-        !self.facts.contains_key(Self::NOT_COMPARED_FACT)
+        !self.facts.contains_key(recorded::NOT_COMPARED)
     }
 }
 

@@ -98,7 +98,7 @@ impl DatabaseIdentity {
     }
 
     /// Replaces the unmasked digest of the command in `scope`.
-    pub(super) fn mask_command(&mut self, scope: &Scope) {
+    pub(crate) fn mask_command(&mut self, scope: &Scope) {
         if self.command == scope.unmasked_command {
             self.unmasked_command = std::mem::replace(&mut self.command, scope.command.clone());
         }

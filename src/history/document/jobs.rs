@@ -63,7 +63,7 @@ pub struct Job {
     pub(super) omitted: Vec<String>,
     /// The database that it has last dumped.
     #[serde(skip_serializing_if = "Option::is_none")]
-    pub(super) database: Option<DatabaseIdentity>,
+    pub(crate) database: Option<DatabaseIdentity>,
     /// Whether another job has run between two of its backups.
     #[serde(rename = "returned", skip_serializing_if = "std::ops::Not::not")]
     pub(super) has_returned: bool,

@@ -10,12 +10,10 @@ mod blobs;
 mod chain;
 mod jobs;
 mod lineage;
-mod legacy;
 mod rank;
 mod receipt;
 mod archive_decisions;
 mod database_identity;
-mod receipt_passwords;
 mod receipt_sizes;
 mod receipt_writing;
 pub mod routine;
@@ -35,6 +33,7 @@ use serde::{Deserialize, Serialize};
 use veritar_core::decode_text;
 
 use crate::readiness::Readiness;
+use crate::schema::Schema;
 
 pub use crate::database::{Database, DatabaseKind, DumpScope, Replica, is_generic_rule_set};
 pub use crate::text_or_bytes::TextOrBytes;
@@ -48,12 +47,11 @@ pub use chain::{ChainPosition, LevelBasis};
 pub use database_identity::DatabaseIdentity;
 pub use jobs::{Job, Jobs, PathPresence, SeriesJob, Standing};
 pub use lineage::{FIRST_LINEAGE, LastBackup, Lineages, Succession};
-pub use policy::Policy;
-pub use rank::Rank;
+pub use rank::{Rank, Ranked};
 pub use receipt::{Boot, CommandInfo, EncodingInfo, LockInfo, Machine, Receipt, Redundancy, SecretId, VerifiedBytes};
 pub use receipt_writing::{MAX_RECEIPT_BYTES, named_series};
 pub use rehearsal::{Prerequisite, RehearsalReport, RehearsedArchive, Restored, RestoredDatabase, RestoredTable, Step};
-pub use run_finding::{RunCode, RunFinding};
+pub use run_finding::{Answer, RunCode, RunFinding};
 pub use scope::Scope;
 pub use series::{Acceptance, Decision, SeriesDecisions, SeriesId, last_without_baseline};
 pub use skipped::{Skipped, UnlistedFindings};
@@ -67,7 +65,8 @@ pub const RECEIPT_SUFFIX: &str = ".manifest.json";
 /// The start of the name of the report on a run that ended before it had an archive.
 pub const REFUSED_PREFIX: &str = ".veritar-refused-";
 
-/// Parses a stored document. An editor may have saved it with a byte order mark or in UTF-16.
+/// Parses a file without a version, such as the decisions on series. An editor may have saved it with a byte order
+/// mark or in UTF-16.
 ///
 /// # Errors
 /// Fails if the document is damaged or is of another kind.
@@ -79,7 +78,7 @@ pub fn parse_json<T: DeserializeOwned>(json: &[u8]) -> Result<T, serde_json::Err
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize, JsonSchema)]
 #[schemars(rename = "Document")]
 pub struct Report<A> {
-    schema: u32,
+    schema: Schema,
     tool: Tool,
     verdict: Overall,
     /// Start of the verification (RFC 3339).
@@ -101,7 +100,7 @@ impl<A> Report<A> {
     /// Creates a report on `archives` with the overall `verdict`.
     pub fn new(verdict: Overall, archives: A) -> Self {
         Self {
-            schema: 1,
+            schema: Schema,
             tool: Tool::default(),
             verdict,
             started: None,
@@ -116,32 +115,6 @@ impl<A> Report<A> {
     pub fn with_times(self, started: Timestamp, finished: Timestamp) -> Self {
         let [started, finished] = [started, finished].map(|time| Timestamp::from_second(time.as_second()).ok());
         Self { started, finished, ..self }
-    }
-}
-
-/// The fields that are needed to find the archives in a report, an audit or a receipt.
-#[derive(Debug, Deserialize)]
-struct AnyDocument {
-    tool: Tool,
-    #[serde(default)]
-    archives: Option<Vec<ArchiveRecord>>,
-    #[serde(default)]
-    report: Option<Box<AnyDocument>>,
-}
-
-/// Returns the archives that a report, an audit or a receipt describes.
-///
-/// # Errors
-/// Returns a message if `json` is none of these documents.
-pub fn reported_archives(json: &[u8]) -> Result<Vec<ArchiveRecord>, String> {
-    let document: AnyDocument = parse_json(json).map_err(|error| match error.classify() {
-        serde_json::error::Category::Data => format!("not a veritar receipt or report: {error}"),
-        _ => format!("invalid JSON: {error}"),
-    })?;
-    let archives = document.report.and_then(|report| report.archives).or(document.archives);
-    match archives {
-        Some(archives) if document.tool.is_this() => Ok(archives),
-        _ => Err("not a veritar receipt or report".to_owned()),
     }
 }
 

@@ -3,24 +3,10 @@
 //! The condition says whether the archive is intact, authentic and complete. Policy is what the user demands beyond
 //! that: `--fail-on`, raised severities, their own rules, and age. The verdict of a record includes both.
 
-use schemars::JsonSchema;
-use serde::{Deserialize, Serialize};
+use veritar_core::Policy;
 use veritar_core::code::{self, OnError, Severity};
 
 use super::{ArchiveRecord, Finding, Overall};
-
-/// Why a finding says nothing about the condition of the archive.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize, JsonSchema)]
-#[serde(rename_all = "kebab-case")]
-pub enum Policy {
-    /// A rule of the user asks for members, which another archive of a chain may have.
-    Missing,
-    /// The same, but tar's listings show that those members no longer exist.
-    Deleted,
-    /// Any other rule of the user, or a raised severity.
-    #[serde(other)]
-    Demand,
-}
 
 impl Finding {
     /// Whether it is an error that does not come from policy.

@@ -5,9 +5,33 @@
 
 use serde::Serialize;
 use veritar_core::code::{self, Code, OnError, Severity};
-use veritar_core::{Area, PlainCause};
+use veritar_core::{Area, PlainCause, Precedence};
 
-use super::{Finding, Layer};
+/// The properties of a finding that decide its rank. An outcome and its record give the same.
+pub struct Ranked {
+    code: &'static Code,
+    severity: Severity,
+    precedence: Precedence,
+    member: Option<Vec<u8>>,
+    layer: Option<u8>,
+    has_rule: bool,
+}
+
+impl From<&super::Finding> for Ranked {
+    fn from(finding: &super::Finding) -> Self {
+        let super::Finding { severity, layer, .. } = *finding;
+        let (code, precedence, member) = (finding.known_code(), finding.precedence(), finding.member());
+        Self { code, severity, precedence, member, layer, has_rule: finding.rule.is_some() }
+    }
+}
+
+impl From<&veritar_core::Finding> for Ranked {
+    fn from(finding: &veritar_core::Finding) -> Self {
+        let veritar_core::Finding { code, severity, ref location, .. } = *finding;
+        let (member, layer) = (location.entry.clone(), location.offset.map(|_| location.depth.0));
+        Self { code, severity, precedence: finding.precedence(), member, layer, has_rule: finding.rule.is_some() }
+    }
+}
 
 /// The place of a finding in a report for people.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize)]
@@ -24,22 +48,23 @@ pub struct Rank {
 }
 
 impl Rank {
-    /// Returns the rank of each finding of an archive with these `layers`.
+    /// Returns the rank of each finding of an archive . `has_failed` says whether the check of a layer has failed.
     #[must_use]
-    pub fn of_all(findings: &[Finding], layers: &[Layer]) -> Vec<Self> {
+    pub fn of_all(findings: impl Iterator<Item: Into<Ranked>>, has_failed: &dyn Fn(usize) -> bool) -> Vec<Self> {
+        let findings: &[Ranked] = &findings.map(Into::into).collect::<Vec<_>>();
         let cause = first_damage(findings);
         // Rules may only fail to match because a part of the archive is elsewhere.
         let is_partial = findings.iter().any(|finding| {
             finding.severity == Severity::Error
-                && [&code::TAR_NEXT_VOLUME, &code::RULE_TAR_POLICY].contains(&finding.known_code())
+                && [&code::TAR_NEXT_VOLUME, &code::RULE_TAR_POLICY].contains(&finding.code)
         });
         let mut ranks = Vec::new();
         for finding in findings {
             let mut rank = Self::of(finding);
             match cause {
                 Some(cause) if std::ptr::eq(cause, finding) => rank.order = 0,
-                Some(cause) => rank.is_symptom = follows_from(finding, cause, layers),
-                None => rank.is_symptom = is_partial && finding.code == code::RULES_NONE.id,
+                Some(cause) => rank.is_symptom = follows_from(finding, cause, has_failed),
+                None => rank.is_symptom = is_partial && *finding.code == code::RULES_NONE,
             }
             ranks.push(rank);
         }
@@ -48,17 +73,23 @@ impl Rank {
 
     /// Returns the rank of a finding that stands alone, such as one about a series.
     #[must_use]
-    pub fn of(finding: &Finding) -> Self {
-        let is_of_audit = Area::of(finding.known_code()) == Area::Audit;
-        let plain_cause = PlainCause::of(finding.known_code()).map(|cause| cause.text);
+    pub fn of(finding: &Ranked) -> Self {
+        let is_of_audit = Area::of(finding.code) == Area::Audit;
+        let plain_cause = PlainCause::of(finding.code).map(|cause| cause.text);
         Self { order: order(finding), is_symptom: false, is_of_audit, plain_cause }
     }
 }
 
 impl super::ArchiveRecord {
+    /// Returns the rank of each finding.
+    pub fn ranks(&self) -> Vec<Rank> {
+        let integrity = |depth: usize| self.layers.get(depth)?.integrity.as_deref();
+        Rank::of_all(self.findings.iter(), &|depth| integrity(depth) == Some("failed"))
+    }
+
     /// Gives each finding its rank, which the HTML page needs.
     pub fn rank_findings(&mut self) {
-        let ranks = Rank::of_all(&self.findings, &self.layers);
+        let ranks = self.ranks();
         for (finding, rank) in self.findings.iter_mut().zip(ranks) {
             finding.rank = Some(rank);
         }
@@ -66,33 +97,33 @@ impl super::ArchiveRecord {
 }
 
 /// With the same precedence, the findings of rules come last. The number 0 is left for the cause.
-fn order(finding: &Finding) -> u16 {
-    1 + 2 * finding.precedence().position() + u16::from(finding.rule.is_some())
+fn order(finding: &Ranked) -> u16 {
+    1 + 2 * finding.precedence.position() + u16::from(finding.has_rule)
 }
 
 /// Returns the damage that best explains why the archive fails, or `None` if its layers and container are intact.
-fn first_damage(findings: &[Finding]) -> Option<&Finding> {
+fn first_damage(findings: &[Ranked]) -> Option<&Ranked> {
     let mut damage = findings.iter().filter(|finding| is_damage(finding));
     // The findings are sorted by layer, so the first one is the outermost.
     damage.clone().find(|finding| is_mangled_archive(finding)).or_else(|| damage.next())
 }
 
-fn follows_from(finding: &Finding, cause: &Finding, layers: &[Layer]) -> bool {
+fn follows_from(finding: &Ranked, cause: &Ranked, has_failed: &dyn Fn(usize) -> bool) -> bool {
     // A finding about the file as a whole, such as a comparison with its recorded digest, is evidence of its own.
-    if Area::of(finding.known_code()) == Area::Source {
+    if Area::of(finding.code) == Area::Source {
         return false;
     }
-    let is_in_same_member = cause.entry.is_some() && finding.entry == cause.entry;
+    let is_in_same_member = cause.member.is_some() && finding.member == cause.member;
     is_mangled_archive(cause)
-        || is_inside_damaged_layer(finding, cause, layers)
+        || is_inside_damaged_layer(finding, cause, has_failed)
         || is_in_same_member
         || is_same_damage(finding, cause)
-        || finding.code == code::RULES_NONE.id
+        || *finding.code == code::RULES_NONE
 }
 
 /// Whether `finding` describes the damage of `cause` once more.
-fn is_same_damage(finding: &Finding, cause: &Finding) -> bool {
-    let is_any = |finding: &Finding, codes: &[&Code]| codes.contains(&finding.known_code());
+fn is_same_damage(finding: &Ranked, cause: &Ranked) -> bool {
+    let is_any = |finding: &Ranked, codes: &[&Code]| codes.contains(&finding.code);
     // Reading stops at a damaged header, and a second finding counts the unread bytes.
     let is_unread_rest =
         is_any(cause, &[&code::TAR_HEADER, &code::TAR_NUMBER]) && is_any(finding, &[&code::TAR_HEADER]);
@@ -100,24 +131,24 @@ fn is_same_damage(finding: &Finding, cause: &Finding) -> bool {
     is_unread_rest || (is_early_end && is_any(finding, &[&code::RULE_TAR_POLICY]))
 }
 
-fn is_inside_damaged_layer(finding: &Finding, cause: &Finding, layers: &[Layer]) -> bool {
+fn is_inside_damaged_layer(finding: &Ranked, cause: &Ranked, has_failed: &dyn Fn(usize) -> bool) -> bool {
     let damaged = cause.layer.unwrap_or(0);
-    if layers.get(usize::from(damaged)).is_none_or(|layer| layer.integrity.as_deref() != Some("failed")) {
+    if !has_failed(usize::from(damaged)) {
         return false;
     }
     match finding.layer {
         Some(layer) => layer > damaged,
-        None => !Area::of(finding.known_code()).is_about_layer_or_container(),
+        None => !Area::of(finding.code).is_about_layer_or_container(),
     }
 }
 
-fn is_damage(finding: &Finding) -> bool {
+fn is_damage(finding: &Ranked) -> bool {
     finding.severity == Severity::Error
-        && finding.known_code().on_error == OnError::Fail
-        && Area::of(finding.known_code()).is_about_layer_or_container()
+        && finding.code.on_error == OnError::Fail
+        && Area::of(finding.code).is_about_layer_or_container()
 }
 
 /// Whether the finding says that the archive itself was mangled, and not just one of its members.
-fn is_mangled_archive(finding: &Finding) -> bool {
-    Area::of(finding.known_code()) == Area::Mangled && finding.entry.is_none()
+fn is_mangled_archive(finding: &Ranked) -> bool {
+    Area::of(finding.code) == Area::Mangled && finding.member.is_none()
 }

@@ -5,21 +5,24 @@
 
 use std::borrow::Cow;
 use std::collections::BTreeMap;
+use std::sync::LazyLock;
 
 use jiff::Timestamp;
 use schemars::JsonSchema;
 use serde::{Deserialize, Deserializer, Serialize};
 use veritar_core::code::{self, Severity};
+use veritar_core::known::{Producer, capture, recorded};
 
 use super::{
     ArchiveRecord, ChainPosition, Job, KeptArchive, LevelBasis, Overall, ReceiptSummary, Report, Rule, RunFinding,
-    Scope, Tool, parse_json,
+    Scope, Tool,
 };
 use crate::baseline::Baseline;
-use crate::facts::ChainLink;
+use crate::facts::{ChainLink, Facts, LossSigns};
 use crate::level::PathSample;
 use crate::part::PartKind;
 use crate::readiness::Readiness;
+use crate::schema::Schema;
 use crate::trend::{Shrinkage, Trend};
 
 /// The receipt of a backup: the commands that ran, the result and the verification report. Times are in RFC 3339
@@ -29,7 +32,7 @@ use crate::trend::{Shrinkage, Trend};
 #[derive(Debug, Clone, Default, PartialEq, Serialize, Deserialize, JsonSchema)]
 pub struct Receipt {
     #[serde(default)]
-    schema: u32,
+    schema: Schema,
     #[serde(default)]
     tool: Tool,
     /// The product that was backed up.
@@ -174,6 +177,9 @@ pub struct Receipt {
     /// The verification report, in the format of `verify --format json`.
     #[serde(default)]
     pub report: Option<Report<Vec<ArchiveRecord>>>,
+    /// Whether the report was left out, because it would have made the receipt too large.
+    #[serde(default, rename = "report_omitted", skip_serializing_if = "std::ops::Not::not")]
+    pub is_report_omitted: bool,
     /// What this backup and the earlier ones have contained, and what was lost. Receipts of earlier releases have none.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub baseline: Option<Baseline>,
@@ -308,36 +314,28 @@ pub struct CommandInfo {
 }
 
 impl Receipt {
-    /// The name of the [fact](Self::facts) which says that retention waits for a full backup.
-    pub const RETENTION_FACT: &str = "retention";
+    /// Whether `producer` has made the backup.
+    pub fn is_by(&self, producer: Producer) -> bool {
+        self.product == producer.as_str()
+    }
 
     /// Creates the receipt for a run that has just started.
     pub fn new(product: &str, created: Timestamp) -> Self {
-        Self { schema: 1, product: product.to_owned(), created, ..Self::default() }
-    }
-
-    /// Parses a receipt of any release, and masks the passwords in its commands.
-    ///
-    /// # Errors
-    /// Fails if `json` is damaged or is not a receipt.
-    pub fn parse(json: &[u8]) -> Result<Self, serde_json::Error> {
-        let mut receipt: Self = parse_json(json)?;
-        receipt.mask_passwords();
-        Ok(receipt)
+        Self { product: product.to_owned(), created, ..Self::default() }
     }
 
     /// Drops most commands and most of the report. This saves memory when thousands of receipts are loaded.
     pub fn without_details(mut self) -> Self {
         self.ran.retain(|command| command.has_unchecked_writer);
         self.ran.shrink_to_fit();
-        self.run_findings.retain(RunFinding::is_about_data);
+        self.run_findings.retain(|finding| finding.is_about_data() || finding.answer.is_some());
         self.paths = None;
         if let Some(baseline) = &mut self.baseline {
             baseline.forget_items();
         }
         if let Some(report) = &mut self.report {
             for archive in &mut report.archives {
-                let facts = Some(archive.facts().into_owned());
+                let facts = archive.facts.take();
                 let databases = std::mem::take(&mut archive.databases);
                 let ArchiveRecord { bytes, accounts, .. } = *archive;
                 let rules = archive.rules.drain(..).map(Rule::without_details).collect();
@@ -444,8 +442,8 @@ impl Receipt {
     pub fn origin(&self) -> BTreeMap<String, String> {
         let mut facts = self.facts.clone();
         if let Some(machine) = &self.machine {
-            facts.entry("host".to_owned()).or_insert_with(|| machine.host.clone());
-            facts.insert("machine".to_owned(), machine.id.clone());
+            facts.entry(recorded::HOST.to_owned()).or_insert_with(|| machine.host.clone());
+            facts.insert(recorded::MACHINE.to_owned(), machine.id.clone());
         }
         facts
     }
@@ -504,15 +502,22 @@ impl Receipt {
         self.troubles.first().or(finding.map(|finding| &finding.message)).map(String::as_str)
     }
 
+    /// Returns the facts about the archive. If the report did not fit into the receipt, they permit no deletion.
+    pub fn archive_facts(&self) -> &Facts {
+        static UNKNOWN: LazyLock<Facts> = LazyLock::new(|| {
+            let losses = LossSigns { may_be_incomplete: true, ..LossSigns::default() };
+            Facts { link: ChainLink::Unknown, losses, ..Facts::default() }
+        });
+        if self.is_report_omitted {
+            &UNKNOWN
+        } else {
+            self.archive_report().map_or(Facts::none(), ArchiveRecord::facts)
+        }
+    }
+
     /// Returns the verification report for the archive.
     pub fn archive_report(&self) -> Option<&ArchiveRecord> {
         self.report.as_ref()?.archives.first()
-    }
-
-    /// Returns the size of the archive's content before compression, if it is known. Receipts of earlier releases have
-    /// it only in their report.
-    pub fn content_size(&self) -> Option<u64> {
-        self.content_bytes.or_else(|| Some(self.archive_report()?.accounts?.payload_bytes))
     }
 }
 
@@ -558,7 +563,7 @@ impl From<Receipt> for ReceiptSummary {
 impl Rule {
     /// Keeps what identifies the product and its version.
     fn without_details(mut self) -> Self {
-        self.captures.retain(|name, _| matches!(name.as_str(), "version" | "engine"));
+        self.captures.retain(|name, _| [capture::VERSION.name(), capture::ENGINE.name()].contains(&name.as_str()));
         Self { id: self.id, product: self.product, captures: self.captures, ..Self::default() }
     }
 }

@@ -71,7 +71,7 @@ impl Receipt {
 
     /// Returns the size with which this backup enters the trend.
     fn compared_size(&self) -> Option<BackupSize> {
-        let content = self.content_size()?.saturating_sub(self.temporary_bytes.unwrap_or_default());
+        let content = self.content_bytes?.saturating_sub(self.temporary_bytes.unwrap_or_default());
         Some(BackupSize { content, stable: self.stable_bytes.last().copied() })
     }
 
@@ -83,7 +83,7 @@ impl Receipt {
 
     /// Returns the size of the content, if it is known.
     pub fn size(&self) -> Option<BackupSize> {
-        Some(BackupSize::new(self.content_size()?, self.archive_facts().volatile_bytes))
+        Some(BackupSize::new(self.content_bytes?, self.archive_facts().volatile_bytes))
     }
 
     /// Compares this backup with an `earlier` one. If either content size is unknown, the file sizes are compared.

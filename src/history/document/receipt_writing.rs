@@ -6,6 +6,7 @@ use std::borrow::Cow;
 
 use jiff::Timestamp;
 use veritar_core::escaped;
+use veritar_core::known::recorded;
 use veritar_io::ObjectLock;
 
 use super::receipt_sizes::Excuses;
@@ -18,14 +19,8 @@ use crate::part::PartKind;
 /// The maximum size of a receipt. It is enough for the loss of every item of a census.
 pub const MAX_RECEIPT_BYTES: u64 = 64 << 20;
 
-/// The report is left out of a larger receipt, which earlier releases could not read.
-const MAX_BYTES_WITH_REPORT: u64 = 16 << 20;
-
 /// A receipt warns about at most this many losses. Its baseline lists all.
 const MAX_LOSS_WARNINGS: usize = 10;
-
-/// The warning that takes the place of a report that does not fit into the receipt.
-pub(super) const REPORT_OMITTED: &str = "the verification report was omitted because it is too large";
 
 impl Receipt {
     /// Puts the backup into the series that the user has named. Such a series belongs to all machines.
@@ -43,13 +38,14 @@ impl Receipt {
             json
         };
         let json = serialize(self);
-        if json.len() as u64 <= MAX_BYTES_WITH_REPORT {
+        if json.len() as u64 <= MAX_RECEIPT_BYTES {
             return json;
         }
         // A report with very many findings must not prevent the archive from being published.
         let mut short = self.clone();
         short.report = None;
-        short.warnings.push(REPORT_OMITTED.to_owned());
+        short.is_report_omitted = true;
+        short.add_warning("the verification report was omitted because it is too large".to_owned());
         serialize(&short)
     }
 
@@ -112,7 +108,7 @@ impl Receipt {
     /// Like [`Self::compare`], if `error` has kept the run from reading the baseline.
     pub fn compare_only_size(&mut self, previous: Option<&Self>, choices: &ItemChoices, error: String) {
         self.follow_trends(&Excuses { choices, accepted_bytes: 0, has_new_layout: self.has_new_layout(previous) });
-        self.add_fact(Self::NOT_COMPARED_FACT, error);
+        self.add_fact(recorded::NOT_COMPARED, error);
     }
 
     fn is_upgrade_of(&self, previous: Option<&Self>) -> bool {

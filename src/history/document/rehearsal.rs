@@ -7,12 +7,13 @@ use jiff::Timestamp;
 use serde::{Deserialize, Serialize};
 
 use super::{Finding, Overall, Tool};
+use crate::schema::Schema;
 
 /// The result of one run of `veritar rehearse`. It is also stored as a line in the history of rehearsals.
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
 pub struct RehearsalReport {
     #[serde(default)]
-    schema: u32,
+    schema: Schema,
     #[serde(default)]
     tool: Tool,
     /// The verdict on all archives.
@@ -127,6 +128,6 @@ pub struct Restored {
 impl RehearsalReport {
     /// Creates the report for one run.
     pub fn new(verdict: Overall, started: Timestamp, recovery_seconds: f64, archives: Vec<RehearsedArchive>) -> Self {
-        Self { schema: 1, tool: Tool::default(), verdict, started, recovery_seconds, archives }
+        Self { schema: Schema, tool: Tool::default(), verdict, started, recovery_seconds, archives }
     }
 }

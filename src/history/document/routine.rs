@@ -1,5 +1,7 @@
 //! Describes what healthy parts of a cluster do to their own data, so that no command takes it for a loss.
 
+use veritar_core::known::capture;
+
 use super::ArchiveRecord;
 use crate::baseline::Loss;
 use crate::census::Census;
@@ -32,5 +34,5 @@ pub fn is_routine_loss(part: PartKind, loss: &Loss, began_with_upgrade: bool) ->
 
 /// Returns the number of keys in the etcd of a backup of UCP.
 pub fn etcd_keys(record: &ArchiveRecord) -> Option<u64> {
-    record.captured("etcd_live_keys")?.parse().ok()
+    record.captured(capture::ETCD_LIVE_KEYS)
 }

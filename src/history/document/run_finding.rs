@@ -8,8 +8,6 @@ use serde::{Deserialize, Serialize};
 use super::Receipt;
 use crate::baseline::ItemChoices;
 
-const LOGGED_ERRORS: &str = "the command succeeded but logged ";
-const SEE_LOG: &str = "; see `ran` in the receipt";
 const BACKGROUND_PROCESS: &str = "background process";
 
 /// A longer word in a log is an identifier.
@@ -51,17 +49,36 @@ pub struct RunFinding {
     /// Whether a changed file was proved to be rewritten while it was read. That makes the backup not ready.
     #[serde(default, skip_serializing_if = "std::ops::Not::not", rename = "torn")]
     pub is_torn: bool,
+    /// The decision with `veritar series` that the message advises. Once it is made, the warning is no longer shown.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub answer: Option<Answer>,
+}
+
+/// A decision about the archive with this name.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[serde(rename_all = "lowercase")]
+pub enum Answer {
+    /// It is a full backup.
+    Full(String),
+    /// It may be deleted.
+    Expire(String),
 }
 
 impl RunFinding {
     /// Creates a warning whose message may vary from run to run.
     pub fn new(code: RunCode, subject: impl Into<String>, message: String) -> Self {
-        Self { code, subject: Some(subject.into()), message, is_note: false, is_torn: false }
+        Self { code, subject: Some(subject.into()), message, is_note: false, is_torn: false, answer: None }
     }
 
     /// Creates a warning about the earlier backups.
     pub fn retention(subject: impl Into<String>, message: String) -> Self {
         Self::new(RunCode::Retention, subject, message)
+    }
+
+    /// Marks the warning as settled once the user says that `archive` is a full backup.
+    #[must_use]
+    pub fn unless_full(self, archive: &str) -> Self {
+        Self { answer: Some(Answer::Full(archive.to_owned())), ..self }
     }
 
     /// Warns that a process with an unknown exit code had the output open.
@@ -72,7 +89,7 @@ impl RunFinding {
     /// Warns that a program has logged `count` errors like the one in `line`.
     pub fn logged_error(line: &str, count: usize) -> Self {
         let errors = if count == 1 { "1 error".to_owned() } else { format!("{count} errors, of which the last is") };
-        let message = format!("{LOGGED_ERRORS}{errors}: {line}{SEE_LOG}");
+        let message = format!("the command succeeded but logged {errors}: {line}; see `ran` in the receipt");
         Self::new(RunCode::MayBeIncomplete, Self::stable_words(line), message)
     }
 
@@ -136,28 +153,6 @@ impl Receipt {
 
     /// Returns the findings that are [about the data](RunFinding::is_about_data).
     pub fn data_findings(&self) -> Vec<RunFinding> {
-        let mut findings =
-            if self.run_findings.is_empty() { self.legacy_findings() } else { self.run_findings.clone() };
-        findings.retain(RunFinding::is_about_data);
-        findings
-    }
-
-    /// Derives the findings about the data from the fields that earlier releases wrote.
-    fn legacy_findings(&self) -> Vec<RunFinding> {
-        let mut findings = Vec::new();
-        if self.has_unchecked_writer() {
-            findings.push(RunFinding::unchecked_writer("the command left a background process"));
-        }
-        for file in &self.changed_files {
-            findings.push(RunFinding::new(RunCode::FileChanged, file, format!("{file} changed while it was read")));
-        }
-        for warning in &self.warnings {
-            let logged = warning.strip_prefix(LOGGED_ERRORS).and_then(|rest| rest.strip_suffix(SEE_LOG));
-            if let Some((_, line)) = logged.and_then(|logged| logged.split_once(": ")) {
-                let subject = RunFinding::stable_words(line);
-                findings.push(RunFinding::new(RunCode::MayBeIncomplete, subject, warning.clone()));
-            }
-        }
-        findings
+        self.run_findings.iter().filter(|finding| finding.is_about_data()).cloned().collect()
     }
 }

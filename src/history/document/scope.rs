@@ -31,7 +31,7 @@ pub struct Scope {
     one_file_system: bool,
     /// A digest of the command without its dates and passwords, which helps to tell the jobs of two databases apart.
     #[serde(skip_serializing_if = "Option::is_none")]
-    pub(super) command: Option<String>,
+    pub(crate) command: Option<String>,
     /// The digest that earlier releases gave to a command with passwords. Storing it would let anyone test guesses.
     #[serde(skip)]
     pub(super) unmasked_command: Option<String>,

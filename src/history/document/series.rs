@@ -69,8 +69,8 @@ pub struct Decision {
     /// The time at which the series was ended. No new backups are expected after that.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub ended: Option<Timestamp>,
-    /// The identifiers of secrets that are no longer needed. This field is the predecessor of `accepted`, and is kept
-    /// for earlier releases. It is ignored if `accepted` is set.
+    /// The identifiers of secrets that are no longer needed. Only earlier releases write this predecessor of
+    /// `accepted`. It is ignored if `accepted` is set.
     #[serde(skip_serializing_if = "BTreeSet::is_empty")]
     pub released_secrets: BTreeSet<String>,
     /// The last change of host, secret or scope that the user has accepted. It is stored in
@@ -222,8 +222,6 @@ impl SeriesDecisions {
 
         let decision = self.series.entry(name).or_default();
         decision.machines = receipts.iter().filter_map(|receipt| Some(receipt.machine.as_ref()?.id.clone())).collect();
-        decision.released_secrets = receipts.iter().map(|receipt| receipt.stored_secret_id().to_owned()).collect();
-        decision.released_secrets.remove(newest.stored_secret_id());
         decision.accepted = Some(acceptance);
     }
 

@@ -105,6 +105,16 @@ pub struct Facts {
 }
 
 impl Facts {
+    /// Returns the facts about an archive that could not be read.
+    pub fn none() -> &'static Self {
+        static NONE: std::sync::LazyLock<Facts> = std::sync::LazyLock::new(Facts::default);
+        &NONE
+    }
+    /// Returns how the archive is packed, compressed and encrypted.
+    pub fn packaging(&self) -> &Packaging {
+        static UNREAD: Packaging = Packaging { layers: Vec::new(), container: None, has_zip_password: false };
+        self.packaging.as_ref().unwrap_or(&UNREAD)
+    }
     /// Returns a warning for each limit that keeps items of the archive from being watched for loss.
     pub fn skipped_checks(&self) -> Vec<veritar_core::SkippedCheck> {
         let mut skipped = self.census.as_deref().map(Census::skipped_checks).unwrap_or_default();

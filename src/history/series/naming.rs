@@ -3,11 +3,9 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::ops::Range;
 
-use veritar_core::base_name_str;
-
 use super::reading::date_at;
-use super::released_names::released_key;
 use super::sources::{Candidate, Role, Slot};
+use super::spelling::name_key;
 use crate::fields::{Field, FieldKind, Level, SplitPath};
 
 pub(super) struct Keys {
@@ -24,20 +22,20 @@ pub(super) fn keys(files: &[Candidate<'_>], paths: &[&str]) -> Option<Keys> {
     let forms: Vec<String> = files.iter().map(|file| masked(paths[file.index], file, &changing)).collect();
     let (typical, exact) = typical_form(files, &forms)?;
     changing.extend(&typical.calendar_slots);
-    let lasting = released_key(&masked(paths[typical.index], typical, &changing));
+    let lasting = name_key(&masked(paths[typical.index], typical, &changing));
 
-    // The spelling of earlier releases is kept, unless it has a part of the date.
-    let released = released_key(paths[typical.index]);
-    let is_unchanged = files.iter().all(|file| released_key(paths[file.index]) == released);
+    // The name of a typical file is the key, unless it has a part of the date.
+    let key = name_key(paths[typical.index]);
+    let is_unchanged = files.iter().all(|file| name_key(paths[file.index]) == key);
     let characters = |key: &str| key.chars().filter(|letter| letter.is_alphanumeric()).count();
-    let has_date = released.contains(|letter: char| letter.is_ascii_digit()) || !typical.calendar_slots.is_empty();
-    let is_lasting = is_unchanged && (!has_date || characters(&released) <= characters(&lasting));
-    let usual = if is_lasting { released.clone() } else { lasting };
+    let has_date = key.contains(|letter: char| letter.is_ascii_digit()) || !typical.calendar_slots.is_empty();
+    let is_lasting = is_unchanged && (!has_date || characters(&key) <= characters(&lasting));
+    let usual = if is_lasting { key.clone() } else { lasting };
 
     let mut possible = BTreeSet::from([usual.clone()]);
-    possible.extend(is_unchanged.then_some(released));
+    possible.extend(is_unchanged.then_some(key));
     for form in BTreeSet::from_iter(&forms) {
-        possible.extend([released_key(form), form.clone()]);
+        possible.extend([name_key(form), form.clone()]);
     }
     Some(Keys { usual, exact: exact.clone(), possible })
 }
@@ -138,12 +136,6 @@ pub(super) fn make_unique(keys: Vec<&mut String>, exact_keys: Vec<String>) {
         *count += 1;
         *key = if *count == 1 { exact } else { format!("{exact} ({count})") };
     }
-}
-
-/// Whether earlier releases accepted `name` for the series of the file at `path`.
-pub fn had_series_name(path: &str, name: &str) -> bool {
-    let full = released_key(path).replace('#', "*");
-    [&full, base_name_str(&full), short_name(&full)].contains(&name)
 }
 
 /// Returns `shop` for each of `shop-*.sql.gz`, `web1/shop-*` and `command/web1/shop (host web1)`.

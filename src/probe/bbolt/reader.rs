@@ -10,6 +10,7 @@
 
 use std::collections::BTreeMap;
 
+use veritar_core::Pages;
 use veritar_core::{Limits, to_u64, to_usize};
 
 use super::freelist::Freelist;
@@ -102,7 +103,7 @@ pub(crate) struct DatabaseReader<S: KeySummary = ()> {
     pub(super) meta: Option<Meta>,
     page_size: usize,
     /// The part of a page that has arrived.
-    partial_page: Vec<u8>,
+    partial_page: Pages,
     pub(super) pages: Vec<PageInfo<S>>,
     children: Vec<Child>,
     buckets: Vec<Bucket>,
@@ -136,7 +137,7 @@ impl<S: KeySummary> DatabaseReader<S> {
             has_valid_headers: [true; 2],
             meta: None,
             page_size: 0,
-            partial_page: Vec::new(),
+            partial_page: Pages::default(),
             pages: Vec::new(),
             children: Vec::new(),
             buckets: Vec::new(),
@@ -250,21 +251,12 @@ impl<S: KeySummary> DatabaseReader<S> {
             self.open_pages.clear();
             return 0;
         }
-        if self.partial_page.is_empty()
-            && let Some(page) = rest.get(..self.page_size)
-        {
+        let (mut pages, mut unread) = (std::mem::take(&mut self.partial_page), rest);
+        if let Some(page) = pages.next(&mut unread, self.page_size) {
             self.take_page(number, page);
-            return page.len();
         }
-        let part = rest.get(..self.page_size.saturating_sub(self.partial_page.len())).unwrap_or(rest);
-        self.partial_page.extend_from_slice(part);
-        if self.partial_page.len() == self.page_size {
-            let mut page = std::mem::take(&mut self.partial_page);
-            self.take_page(number, &page);
-            page.clear();
-            self.partial_page = page;
-        }
-        part.len()
+        self.partial_page = pages;
+        rest.len().saturating_sub(unread.len())
     }
 
     fn take_page(&mut self, number: u64, bytes: &[u8]) {

@@ -16,6 +16,7 @@ mod manifest;
 mod name;
 
 use veritar_core::code::{self, Severity};
+use veritar_core::keep_head;
 use veritar_core::{base_name, hex};
 use veritar_io::Sha1;
 
@@ -267,8 +268,7 @@ impl Probe for DuplicityProbe {
             sha1.update(bytes);
         }
         if let Some(text) = &mut self.manifest {
-            let room = MAX_MANIFEST_BYTES.saturating_sub(text.len());
-            text.extend_from_slice(bytes.get(..room).unwrap_or(bytes));
+            keep_head(text, bytes, MAX_MANIFEST_BYTES);
         }
     }
 

@@ -13,11 +13,13 @@ mod kubernetes;
 mod revisions;
 mod trailer;
 
+use veritar_core::Area;
+use veritar_core::known::{probed, rule_set};
 use veritar_core::{code, to_u64};
 
 use crate::bbolt::{Database, DatabaseReader, TrackedNames, check_database};
 use crate::evidence::Evidence;
-use crate::kind::{DigestScope, Probe, ProbeInput, ProbeKind, ProbeSettings};
+use crate::kind::{DatabaseFormat, DigestScope, Probe, ProbeInput, ProbeKind, ProbeSettings};
 use crate::result::{ContentFault, ExpectedDigest, ProbeResult};
 use crate::settings::{has_word, parse_setting};
 use history::History;
@@ -116,6 +118,14 @@ pub(crate) const KIND: ProbeKind = ProbeKind {
     },
 };
 
+pub(crate) static FORMAT: DatabaseFormat = DatabaseFormat {
+    file: veritar_archive::SingleFile::EtcdSnapshot,
+    probes: &[&KIND, &crate::bbolt::KIND],
+    rule_sets: &[rule_set::ETCD_SNAPSHOT, rule_set::BBOLT],
+    areas: &[Area::Etcd, Area::Bbolt],
+    truncated: None,
+};
+
 fn min_keys(settings: &ProbeSettings) -> Result<u64, String> {
     parse_setting(settings, "min-keys", "a number").map(Option::unwrap_or_default)
 }
@@ -176,7 +186,7 @@ impl Probe for EtcdSnapshotProbe {
         };
         let is_intact_without_digest = result.faults().is_empty() && size.is_multiple_of(SECTOR_BYTES);
         let is_from_other_program = is_intact_without_digest && database.as_ref().is_some_and(has_no_buckets_of_etcd);
-        result.add_fact("writer", if is_from_other_program { "other" } else { "etcd" });
+        result.add_fact(probed::WRITER, if is_from_other_program { "other" } else { "etcd" });
 
         if self.has_digest && size > 0 {
             self.check_trailer(size, database.is_some(), &mut result);
@@ -218,7 +228,7 @@ impl EtcdSnapshotProbe {
         }
         // The second argument only affects the search for missing changes, whose result is not used here.
         let Some(History { live_keys: keys, .. }) = History::read(database, u64::MAX) else { return };
-        result.add_fact("live-keys", keys.to_string());
+        result.add_fact(probed::LIVE_KEYS, keys.to_string());
         if keys < self.min_keys {
             let message = format!("snapshot has {keys} keys that are not deleted, expected at least {}", self.min_keys);
             result.add_fault(&code::ETCD_FEW_KEYS, None, message);
@@ -234,13 +244,13 @@ fn add_facts(database: &Database<'_, Revisions>, result: &mut ProbeResult) {
         return;
     }
     let Some(keys) = database.bucket(KEY) else { return };
-    result.add_fact("revision", keys.summary.last().main.to_string());
+    result.add_fact(probed::REVISION, keys.summary.last().main.to_string());
     result.add_fact("keys", database.root_bucket_keys.to_string());
     if let Some(members) = database.bucket(MEMBERS) {
         result.add_fact("members", members.keys.to_string());
         // All single servers with default settings have the same ID.
         if members.keys > 1 {
-            result.add_fact("membership", format!("{:016x}", members.summary.id_sum()));
+            result.add_fact(probed::MEMBERSHIP, format!("{:016x}", members.summary.id_sum()));
         }
     }
     for (fact, key) in [("consistent-index", CONSISTENT_INDEX), ("term", TERM)] {

@@ -2,6 +2,7 @@
 //! no use for that, because it covers the compressed bytes. The probes here therefore hash the content themselves.
 
 use flate2::{Decompress, FlushDecompress, Status};
+use veritar_core::hold_back;
 use veritar_core::{code, to_usize};
 use veritar_io::Sha256;
 use weezl::LzwStatus;
@@ -24,10 +25,10 @@ pub(crate) struct TrailerProbe {
 
 impl Probe for TrailerProbe {
     fn update(&mut self, bytes: &[u8]) {
-        self.tail.extend_from_slice(bytes);
-        let content_bytes = self.tail.len().saturating_sub(to_usize(DIGEST_BYTES));
-        self.sha256.update(self.tail.drain(..content_bytes).as_slice());
-        self.has_content |= content_bytes > 0;
+        hold_back(&mut self.tail, bytes, to_usize(DIGEST_BYTES), |content| {
+            self.sha256.update(content);
+            self.has_content |= !content.is_empty();
+        });
     }
 
     fn finish(self: Box<Self>) -> ProbeResult {

@@ -5,6 +5,7 @@
 
 use std::collections::HashMap;
 
+use veritar_core::keep_head;
 use veritar_core::{ChecksumAlgorithm, bytes_from_hex, code, escaped_short, to_u64};
 
 use super::damaged;
@@ -146,8 +147,7 @@ impl HeaderReader {
     }
 
     fn extend(&mut self, bytes: &[u8]) {
-        let free = MAX_LINE_BYTES.saturating_sub(self.line.len());
-        self.line.extend_from_slice(bytes.get(..free).unwrap_or(bytes));
+        keep_head(&mut self.line, bytes, MAX_LINE_BYTES);
         self.header.bytes = self.header.bytes.saturating_add(to_u64(bytes.len()));
     }
 

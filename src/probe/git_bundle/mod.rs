@@ -17,11 +17,13 @@ mod header;
 mod objects;
 mod pack;
 
+use veritar_core::Area;
 use veritar_core::code::{self, Severity};
+use veritar_core::known::rule_set;
 use veritar_core::{SkippedCheck, hex};
 
 use crate::evidence::{Definition, Evidence, Reference};
-use crate::kind::{Probe, ProbeKind};
+use crate::kind::{DatabaseFormat, Probe, ProbeKind};
 use crate::result::{ContentFault, ProbeResult};
 use header::{BundleHeader, HeaderReader};
 use objects::SearchOutcome;
@@ -54,6 +56,14 @@ pub(crate) const KIND: ProbeKind = ProbeKind {
             state: State::Header(HeaderReader::default()),
         })
     })
+};
+
+pub(crate) static FORMAT: DatabaseFormat = DatabaseFormat {
+    file: veritar_archive::SingleFile::GitBundle,
+    probes: &[&KIND],
+    rule_sets: &[rule_set::GIT_BUNDLE],
+    areas: &[Area::Git],
+    truncated: None,
 };
 
 struct GitBundle {

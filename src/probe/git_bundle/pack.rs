@@ -1,6 +1,7 @@
 //! The pack of a bundle: a header, compressed objects, and a checksum of both (gitformat-pack(5)).
 
 use veritar_core::{ChecksumAlgorithm, to_u64};
+use veritar_core::{hold_back, keep_head};
 use veritar_io::{ChecksumAlgorithms, ChecksumHasher};
 
 use super::damaged;
@@ -43,34 +44,15 @@ impl PackReader {
 
     pub(super) fn update(&mut self, bytes: &[u8]) {
         self.bytes = self.bytes.saturating_add(to_u64(bytes.len()));
-        self.hash(bytes);
+        hold_back(&mut self.tail, bytes, self.format.digest_bytes(), |covered| self.hasher.update(covered));
 
-        let missing = HEADER_BYTES.saturating_sub(self.header.len());
-        let (header_bytes, object_bytes) = bytes.split_at_checked(missing).unwrap_or((bytes, &[]));
-        if missing > 0 {
-            self.header.extend_from_slice(header_bytes);
-            if let Some(object_count) = self.object_count() {
-                self.search.start(to_u64(HEADER_BYTES), object_count);
-            }
+        let object_bytes = keep_head(&mut self.header, bytes, HEADER_BYTES);
+        if object_bytes.len() < bytes.len()
+            && let Some(object_count) = self.object_count()
+        {
+            self.search.start(to_u64(HEADER_BYTES), object_count);
         }
         self.search.update(object_bytes);
-    }
-
-    /// Hashes the stream, but holds back as many bytes in `tail` as the checksum at its end has.
-    fn hash(&mut self, bytes: &[u8]) {
-        let digest_bytes = self.format.digest_bytes();
-        if let Some(end) = bytes.len().checked_sub(digest_bytes) {
-            let (hashed, tail) = bytes.split_at_checked(end).unwrap_or_default();
-            self.hasher.update(&self.tail);
-            self.hasher.update(hashed);
-            self.tail.clear();
-            self.tail.extend_from_slice(tail);
-        } else {
-            self.tail.extend_from_slice(bytes);
-            let excess = self.tail.len().saturating_sub(digest_bytes);
-            self.hasher.update(self.tail.get(..excess).unwrap_or_default());
-            self.tail.drain(..excess);
-        }
     }
 
     /// The number of objects, if the header is complete and valid.

@@ -20,7 +20,7 @@ use bytes::Bytes;
 use veritar_archive::{WalkOptions, detect_non_tar, walk_tar};
 use veritar_core::code::{self, Code, OnError, Severity};
 use veritar_core::{Budget, DecoderMeter, Depth, KnownSecrets, Limits, to_u64};
-use veritar_envelope::{Format, Layer, LayerReport, TrustPolicy, Unwrapped, is_complete, open_in_parallel};
+use veritar_envelope::{Format, Layer, LayerOptions, LayerReport, Unwrapped, is_complete, open_in_parallel};
 use veritar_io::{BufferedSource, CHUNK_BYTES, ChunkStream, Sha256, Source as _, leading_zeros, zeros};
 
 use super::layer_members::{FileNames, LayerMembers};
@@ -370,8 +370,8 @@ fn read(
     members: &mut LayerMembers,
 ) -> io::Result<(TarDigest, Vec<LayerReport>)> {
     let source = Box::new(BufferedSource::new(queue));
-    let (trust, mut secrets) = (TrustPolicy::default(), KnownSecrets::default());
-    let stack = match open_in_parallel(source, limits, &trust, &mut secrets, threads)? {
+    let options = LayerOptions { threads, ..LayerOptions::within(limits) };
+    let stack = match open_in_parallel(source, &options, &mut KnownSecrets::default())? {
         Unwrapped::Readable(stack) => stack,
         Unwrapped::Unreadable(layers) => return Ok((TarDigest::Unknown, layers)),
     };

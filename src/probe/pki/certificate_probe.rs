@@ -6,6 +6,7 @@
 //! of the finding code.
 
 use veritar_core::code::{self, Code, Severity};
+use veritar_core::known::probed;
 use veritar_core::{hex, to_usize};
 
 use super::certificate::Certificate;
@@ -419,5 +420,5 @@ fn add_facts(result: &mut ProbeResult, certificate: &Certificate) {
     }
     result.add_fact("signature-algorithm", certificate.signature_algorithm().name());
     result.add_fact("sha256", hex(&certificate.fingerprint()));
-    result.add_fact("public-key", hex(&certificate.public_key().fingerprint()));
+    result.add_fact(probed::PUBLIC_KEY, hex(&certificate.public_key().fingerprint()));
 }

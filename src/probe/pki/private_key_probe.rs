@@ -4,6 +4,7 @@
 //! KEY` that announces their format. The probe keeps only the *public half* of the key, its public key.
 
 use veritar_core::code::{self, Code, Severity};
+use veritar_core::known::probed;
 use veritar_core::{escaped_short, hex};
 
 use super::content_type::{self, ContentType};
@@ -196,7 +197,7 @@ impl KeyChecker {
             if let Some(bits) = public_key.bits() {
                 result.add_fact("bits", bits.to_string());
             }
-            result.add_fact("public-key", hex(&public_key.fingerprint()));
+            result.add_fact(probed::PUBLIC_KEY, hex(&public_key.fingerprint()));
         }
         result.add_fact("encrypted", if key.encryption.is_some() { "yes" } else { "no" });
         if let Some(encryption) = key.encryption {

@@ -14,17 +14,20 @@
 use std::collections::BTreeMap;
 
 use memchr::memmem;
+use veritar_core::Area;
+use veritar_core::Utf8Check;
 use veritar_core::code::{self, Severity};
+use veritar_core::known::rule_set;
 use veritar_core::{TableSize, TableSizes, escaped_short, to_u64, to_usize};
 use veritar_envelope::LineEndingCounts;
 
 use super::dump_head::{DumpHeader, FORMAT_CUSTOM, Fields, TocEntry};
 use super::rows::RowsProbe;
 use super::rows_decoder::RowsDecoder;
-use crate::kind::{Probe, ProbeInput, ProbeKind};
+use crate::kind::{DatabaseFormat, Probe, ProbeInput, ProbeKind};
 use crate::restored::DumpObjects;
 use crate::result::{ContentFault, ProbeResult};
-use crate::sql_dump::{ShellCommands, StreamFinder, Utf8Check};
+use crate::sql_dump::{ShellCommands, StreamFinder};
 
 pub(crate) static KIND: ProbeKind = ProbeKind {
     name: "postgres-custom-dump",
@@ -42,6 +45,14 @@ pub(crate) static KIND: ProbeKind = ProbeKind {
         ),
     ],
     ..ProbeKind::new(|input| Box::new(CustomDumpProbe::new(input)))
+};
+
+pub(crate) static FORMAT: DatabaseFormat = DatabaseFormat {
+    file: veritar_archive::SingleFile::PostgresDump,
+    probes: &[&KIND],
+    rule_sets: &[rule_set::POSTGRES_CUSTOM],
+    areas: &[Area::Postgres],
+    truncated: None,
 };
 
 const ROWS_BLOCK: u8 = 1;

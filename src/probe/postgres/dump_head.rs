@@ -4,6 +4,7 @@
 //! Every parsing function here returns `None` if the input ends too early.
 
 use veritar_core::code::{self, Code};
+use veritar_core::known::probed;
 
 use veritar_core::TableSize;
 
@@ -94,7 +95,7 @@ impl<'b> DumpHeader<'b> {
     }
 
     pub(super) fn add_facts(&self, result: &mut ProbeResult) {
-        for (fact, value) in ["database", "server-version", "dump-version"].into_iter().zip(self.names) {
+        for (fact, value) in [probed::DATABASE, probed::SERVER_VERSION, "dump-version"].into_iter().zip(self.names) {
             if let Some(value) = value {
                 result.add_fact(fact, String::from_utf8_lossy(value));
             }

@@ -23,6 +23,7 @@ mod wal_range;
 pub(crate) use catalog::CatalogRow;
 pub(crate) use control::KIND as CONTROL;
 pub(crate) use copy_rows::{CopyRows, WrongRow};
+pub(crate) use custom_dump::FORMAT;
 pub(crate) use custom_dump::KIND as CUSTOM_DUMP;
 pub(crate) use data_directory::DataDirectories;
 pub(crate) use data_file::{DataFile, StartWal};

@@ -3,6 +3,7 @@
 //!
 //! The system tables list a server's databases and tables. Their rows later show which files a backup must have.
 
+use veritar_core::Pages;
 use veritar_core::{base_name, bytes_at, code, parent_path, to_u64};
 
 use super::catalog::CatalogReader;
@@ -28,7 +29,7 @@ pub(crate) static KIND: ProbeKind = ProbeKind {
             next_page: first_page(base_name(input.path)),
             catalog: CatalogReader::in_directory(base_name(&directory)),
             directory,
-            partial_page: Vec::new(),
+            partial_page: Pages::default(),
             pages: 0,
             wrong_pages: 0,
             first_wrong_offset: None,
@@ -48,7 +49,7 @@ struct PagesProbe {
     directory: Vec<u8>,
     catalog: CatalogReader,
     /// The part of a page that has arrived.
-    partial_page: Vec<u8>,
+    partial_page: Pages,
     pages: u64,
     wrong_pages: u64,
     first_wrong_offset: Option<u64>,
@@ -94,26 +95,13 @@ impl PagesProbe {
 impl Probe for PagesProbe {
     fn update(&mut self, bytes: &[u8]) {
         let mut rest = bytes;
-        while !rest.is_empty() && self.next_page.is_some() {
-            // A complete page is checked in place, without a copy.
-            if self.partial_page.is_empty()
-                && let Some((page, later)) = rest.split_at_checked(PAGE_BYTES)
-            {
-                self.check(page);
-                rest = later;
-                continue;
-            }
-            let missing = PAGE_BYTES.saturating_sub(self.partial_page.len());
-            let (now, later) = rest.split_at_checked(missing).unwrap_or((rest, &[]));
-            self.partial_page.extend_from_slice(now);
-            rest = later;
-            if self.partial_page.len() == PAGE_BYTES {
-                let page = std::mem::take(&mut self.partial_page);
-                self.check(&page);
-                self.partial_page = page;
-                self.partial_page.clear();
-            }
+        let mut pages = std::mem::take(&mut self.partial_page);
+        while self.next_page.is_some()
+            && let Some(page) = pages.next(&mut rest, PAGE_BYTES)
+        {
+            self.check(page);
         }
+        self.partial_page = pages;
     }
 
     fn finish(self: Box<Self>) -> ProbeResult {

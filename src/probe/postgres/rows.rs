@@ -3,6 +3,7 @@
 
 use veritar_core::code::{self, Code};
 use veritar_core::to_u64;
+use veritar_core::{keep_head, keep_tail};
 
 use super::CopyRows;
 use crate::kind::{Probe, ProbeKind};
@@ -59,10 +60,8 @@ impl Probe for RowsProbe {
     fn update(&mut self, bytes: &[u8]) {
         self.rows.update(bytes);
         self.bytes = self.bytes.saturating_add(to_u64(bytes.len()));
-        let missing = INSERT_START.len().saturating_sub(self.start.len());
-        self.start.extend(bytes.iter().take(missing));
-        self.end.extend_from_slice(bytes.get(bytes.len().saturating_sub(COPY_END.len())..).unwrap_or_default());
-        self.end.drain(..self.end.len().saturating_sub(COPY_END.len()));
+        keep_head(&mut self.start, bytes, INSERT_START.len());
+        keep_tail(&mut self.end, bytes, COPY_END.len());
     }
 
     fn finish(self: Box<Self>) -> ProbeResult {

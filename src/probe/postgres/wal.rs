@@ -11,6 +11,7 @@
 //! *position* or *address* is an offset in that stream. A *timeline* numbers one branch of its history, and increases
 //! with each recovery.
 
+use veritar_core::Pages;
 use veritar_core::{base_name, bytes_at, code, escaped_short, le_u32, to_u64, to_usize};
 
 use super::wal_chain::{OpenRecord, RecordChain, RecordTail};
@@ -104,7 +105,7 @@ pub(crate) struct WalReader {
     segment: WalSegment,
     /// Whether all bytes so far were zero. The server creates such segments in advance.
     is_unused: bool,
-    page: Vec<u8>,
+    page: Pages,
     /// The number of bytes to collect in `page`: first the size of the long header, and then the page size that it
     /// states.
     page_bytes: usize,
@@ -123,7 +124,7 @@ impl WalReader {
         Self {
             segment: WalSegment { name: escaped_short(name), timeline, ..WalSegment::default() },
             is_unused: true,
-            page: Vec::new(),
+            page: Pages::default(),
             page_bytes: FIRST_HEADER_BYTES,
             magic: 0,
             timeline: 0,
@@ -143,33 +144,28 @@ impl WalReader {
     pub(crate) fn update(&mut self, bytes: &[u8]) {
         self.is_unused = self.is_unused && bytes.iter().all(|byte| *byte == 0);
         let mut rest = bytes;
-        while !rest.is_empty() && !self.chain.is_ended() {
-            let missing = self.page_bytes.saturating_sub(self.page.len());
-            let (now, later) = rest.split_at_checked(missing).unwrap_or((rest, &[]));
-            self.page.extend_from_slice(now);
-            rest = later;
-            if self.page.len() < self.page_bytes {
-                return;
-            }
-            if !self.segment.has_valid_header() {
-                // The header is also the start of the first page, so its bytes stay in `page`.
-                if let Err(problem) = self.read_first_header() {
-                    self.chain.end(0, problem);
-                }
-            } else {
-                let page = std::mem::take(&mut self.page);
-                self.read_page(&page);
-                self.page = page;
-                self.page.clear();
-            }
+        let mut pages = std::mem::take(&mut self.page);
+        if !self.chain.is_ended()
+            && !self.segment.has_valid_header()
+            && let Some(header) = pages.header(&mut rest, FIRST_HEADER_BYTES)
+            && let Err(problem) = self.read_first_header(header)
+        {
+            self.chain.end(0, problem);
         }
+        while self.segment.has_valid_header()
+            && !self.chain.is_ended()
+            && let Some(page) = pages.next(&mut rest, self.page_bytes)
+        {
+            self.read_page(page);
+        }
+        self.page = pages;
     }
 
     /// Parses the long header, which states the sizes of the segment and of its pages.
-    fn read_first_header(&mut self) -> Result<(), String> {
-        let header = PageHeader::parse(&self.page).ok_or("no page header")?;
-        let segment_bytes = le_u32(&self.page, 32);
-        let page_bytes = le_u32(&self.page, 36);
+    fn read_first_header(&mut self, bytes: &[u8]) -> Result<(), String> {
+        let header = PageHeader::parse(bytes).ok_or("no page header")?;
+        let segment_bytes = le_u32(bytes, 32);
+        let page_bytes = le_u32(bytes, 36);
 
         let is_big_endian = is_magic(header.magic.swap_bytes());
         let is_later_version = is_magic(header.magic) && !MAGICS.contains(&header.magic);
@@ -259,7 +255,7 @@ impl Probe for WalReader {
     }
 
     fn finish(self: Box<Self>) -> ProbeResult {
-        let is_unused = self.is_unused && self.page.len() >= FIRST_HEADER_BYTES;
+        let is_unused = self.is_unused && self.page.pending_bytes() >= FIRST_HEADER_BYTES;
         let segment = Self::finish(*self);
         let mut result = ProbeResult::default();
         if segment.is_unknown && !segment.has_valid_header() {

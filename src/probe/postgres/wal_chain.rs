@@ -7,6 +7,7 @@
 //! The WAL is PostgreSQL's write-ahead log, a *segment* is one of its files, and a *position* is an offset in the whole
 //! log.
 
+use veritar_core::keep_head;
 use veritar_core::{bytes_at, to_u64, to_usize};
 
 use super::lsn;
@@ -274,7 +275,7 @@ impl RecordChain {
         let content = bytes.get(..used).unwrap_or_default();
         self.record.add(content);
         if self.record.is_backup_end() {
-            self.backup_end.extend(content.iter().take(BACKUP_END_BYTES.saturating_sub(self.backup_end.len())));
+            keep_head(&mut self.backup_end, content, BACKUP_END_BYTES);
         }
         self.finish_record();
         used

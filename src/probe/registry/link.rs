@@ -5,6 +5,7 @@
 //! parts of an image.
 
 use veritar_core::code::{self, Severity};
+use veritar_core::keep_head;
 use veritar_core::{escaped, to_u64};
 
 use super::path::{LinkKind, LinkPath, parse_digest, storage_root};
@@ -106,8 +107,7 @@ impl LinkProbe {
 impl Probe for LinkProbe {
     fn update(&mut self, bytes: &[u8]) {
         self.bytes = self.bytes.saturating_add(to_u64(bytes.len()));
-        let taken = LINK_BYTES.saturating_sub(self.content.len()).min(bytes.len());
-        self.content.extend_from_slice(bytes.get(..taken).unwrap_or_default());
+        keep_head(&mut self.content, bytes, LINK_BYTES);
     }
 
     fn evidence_from_path(self: Box<Self>) -> Vec<Evidence> {

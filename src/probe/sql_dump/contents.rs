@@ -9,7 +9,7 @@
 use memchr::memmem;
 use veritar_archive::SqlProgram;
 use veritar_core::code::{self, Severity};
-use veritar_core::escaped_short;
+use veritar_core::{escaped_short, known::probed};
 
 use super::charset::CharsetCheck;
 use super::cutoff::Cutoff;
@@ -558,17 +558,17 @@ impl DumpContents {
         }
 
         if self.program != SqlProgram::Unknown {
-            result.add_fact("program", self.program.as_str());
+            result.add_fact(probed::PROGRAM, self.program.as_str());
         }
-        for (name, value) in [("server-version", &self.server_version), ("database", &self.database)] {
+        for (name, value) in [(probed::SERVER_VERSION, &self.server_version), (probed::DATABASE, &self.database)] {
             if let Some(value) = value {
                 result.add_fact(name, value);
             }
         }
         result.has_mysql_accounts = self.has_mysql_accounts;
-        result.add_fact("tables", self.restored.tables.to_string());
+        result.add_fact(probed::TABLES, self.restored.tables.to_string());
         if let Some(rows) = self.rows {
-            result.add_fact("rows", rows.to_string());
+            result.add_fact(probed::ROWS, rows.to_string());
         }
     }
 }

@@ -37,14 +37,16 @@ mod syntax;
 mod table_meter;
 mod tokens;
 mod utf16;
-mod utf8;
 mod values;
 
 use veritar_archive::{SQL_HEAD_BYTES, SqlEngine, SqlProgram, detect_sql_dump};
+use veritar_core::Area;
 use veritar_core::code::{self, Severity};
+use veritar_core::known::rule_set;
+use veritar_core::{Utf8Check, keep_tail};
 use veritar_core::{escaped, to_u64};
 
-use crate::kind::{Probe, ProbeKind, ProbeSettings};
+use crate::kind::{DatabaseFormat, Probe, ProbeKind, ProbeSettings};
 use crate::result::{ContentFault, ProbeResult, SqlTraits};
 use crate::settings::{has_word, parse_setting};
 use contents::DumpContents;
@@ -61,7 +63,6 @@ pub use outline::{
 };
 pub(crate) use shell_commands::ShellCommands;
 pub(crate) use stream_finder::StreamFinder;
-pub(crate) use utf8::Utf8Check;
 
 pub(crate) static KIND: ProbeKind = ProbeKind {
     name: "sql-dump",
@@ -102,6 +103,14 @@ pub(crate) static KIND: ProbeKind = ProbeKind {
         let required_database = required_database(input.settings).unwrap_or_default();
         Box::new(SqlDumpProbe { is_one_of_several_files, required_database, ..SqlDumpProbe::default() })
     },
+};
+
+pub(crate) static FORMAT: DatabaseFormat = DatabaseFormat {
+    file: veritar_archive::SingleFile::SqlDump,
+    probes: &[&KIND],
+    rule_sets: &[rule_set::SQL_DUMP],
+    areas: &[Area::Sql],
+    truncated: Some(&code::SQL_TRUNCATED),
 };
 
 fn required_database(settings: &ProbeSettings) -> Result<Option<String>, String> {
@@ -205,7 +214,10 @@ impl SqlDumpProbe {
                     self.is_one_of_several_files && memchr::memmem::find(&head, ROUTINE_SETTING).is_some();
                 let can_split_statements =
                     program != SqlProgram::Unknown && !has_ambiguous_bytes(&head) && !has_routines;
-                DumpReader::Lines(LineReader::new(to_u64(offset)), can_split_statements.then(|| Box::new(statements)))
+                DumpReader::Lines(
+                    LineReader::starting_at(to_u64(offset)),
+                    can_split_statements.then(|| Box::new(statements)),
+                )
             }
         };
         let messages = start.message.map(|message| LeadingMessages {
@@ -327,8 +339,7 @@ impl Probe for SqlDumpProbe {
             self.nul_offset = memchr::memchr(0, bytes).map(|at| self.bytes.saturating_add(to_u64(at)));
         }
         self.bytes = self.bytes.saturating_add(to_u64(bytes.len()));
-        self.tail.extend_from_slice(bytes.get(bytes.len().saturating_sub(TAIL_BYTES)..).unwrap_or_default());
-        self.tail.drain(..self.tail.len().saturating_sub(TAIL_BYTES));
+        keep_tail(&mut self.tail, bytes, TAIL_BYTES);
 
         if let Some(dump) = &mut self.dump {
             dump.drop_script_if_large(self.bytes);

@@ -9,6 +9,7 @@
 
 use memchr::{memchr, memchr2, memchr3};
 use veritar_archive::SqlProgram;
+use veritar_core::keep_head;
 use veritar_core::to_u64;
 
 use super::comments::Comment;
@@ -463,8 +464,7 @@ impl StatementReader {
     fn read_line(&mut self, bytes: &[u8], is_command: bool, report: &mut impl FnMut(DumpPart<'_>, u64)) -> usize {
         let end = memchr(b'\n', bytes);
         let text = end.and_then(|end| bytes.get(..end)).unwrap_or(bytes);
-        let missing = MAX_LINE_BYTES.saturating_sub(self.line.len());
-        self.line.extend_from_slice(text.get(..missing).unwrap_or(text));
+        keep_head(&mut self.line, text, MAX_LINE_BYTES);
         let Some(end) = end else { return bytes.len() };
         self.report_line(is_command, report);
         self.return_to_code();

@@ -2,6 +2,8 @@
 //!
 //! The statement reader knows where quotes and comments begin and end, and passes the pieces between them.
 
+use veritar_core::keep_head;
+
 use super::dialect::Dialect;
 use super::dollar_quotes::is_in_name;
 
@@ -182,6 +184,6 @@ impl TokenReader {
             Some(Token::Text(text)) => (text, MAX_TEXT_BYTES),
             Some(Token::Symbol(_)) | None => return,
         };
-        content.extend(bytes.iter().take(max_bytes.saturating_sub(content.len())));
+        keep_head(content, bytes, max_bytes);
     }
 }

@@ -4,6 +4,7 @@
 //! kinds of page hold no data: the pages of the *pointer map*, which records the parent of each page, and the *lock
 //! page* at 1 GiB, which SQLite reserves for file locks.
 
+use veritar_core::Pages;
 use veritar_core::{Limits, be_u32, to_u64, to_usize};
 
 use super::header::{self, DatabaseHeader, HeaderError, MAP_ENTRY_BYTES};
@@ -22,8 +23,7 @@ pub(super) struct DatabaseReader {
     pub(super) bytes: u64,
     /// The parsed header, or `None` until its 100 bytes have been read.
     pub(super) header: Option<Result<DatabaseHeader, HeaderError>>,
-    /// The part of a page that has arrived.
-    partial: Vec<u8>,
+    partial: Pages,
     /// The information about each page. Page numbers start at 1, so page `n` has the index `n - 1`.
     pages: Vec<PageInfo>,
     pub(super) contents: PageContents,
@@ -40,38 +40,17 @@ impl DatabaseReader {
     pub(super) fn feed(&mut self, bytes: &[u8]) {
         self.bytes = self.bytes.saturating_add(to_u64(bytes.len()));
         let mut rest = bytes;
-        while !rest.is_empty() && !self.is_done() {
-            let needed = match &self.header {
-                Some(Ok(header)) => header.page_bytes,
-                _ => header::BYTES,
-            };
-
-            // A complete page is parsed in place, without a copy.
-            let is_at_page_start = self.header.is_some() && self.partial.is_empty();
-            if is_at_page_start && rest.len() >= needed {
-                let (page, others) = rest.split_at_checked(needed).unwrap_or_default();
-                self.take_page(page);
-                rest = others;
-                continue;
-            }
-
-            let missing = needed.saturating_sub(self.partial.len()).min(rest.len());
-            let (part, others) = rest.split_at_checked(missing).unwrap_or_default();
-            self.partial.extend_from_slice(part);
-            rest = others;
-            if self.partial.len() < needed {
-                return;
-            }
-            if self.header.is_none() {
-                // The header is also the start of page 1, so its bytes stay in `partial`.
-                self.header = Some(header::parse(&self.partial));
-            } else {
-                let page = std::mem::take(&mut self.partial);
-                self.take_page(&page);
-                self.partial = page;
-                self.partial.clear();
-            }
+        let mut pages = std::mem::take(&mut self.partial);
+        if self.header.is_none() {
+            self.header = pages.header(&mut rest, header::BYTES).map(header::parse);
         }
+        while !self.is_done()
+            && let Some(Ok(header)) = &self.header
+            && let Some(page) = pages.next(&mut rest, header.page_bytes)
+        {
+            self.take_page(page);
+        }
+        self.partial = pages;
     }
 
     /// Whether the remaining bytes can be ignored. A file may be longer than the database in it.

@@ -7,6 +7,7 @@
 
 use std::collections::BTreeMap;
 
+use veritar_core::Pages;
 use veritar_core::{be_u32, to_u64, to_usize};
 
 use super::log::{DatabaseLog, LogKind, LogTooLarge};
@@ -37,7 +38,7 @@ pub(super) struct WalReader {
     max_bytes: u64,
     state: State,
     /// The part of the header or of a frame that has arrived.
-    partial: Vec<u8>,
+    partial: Pages,
     /// The running checksum of the header and all frames so far.
     checksum: Checksum,
     /// The combined changes of all committed transactions, or `Ok(None)` before the first commit.
@@ -51,7 +52,7 @@ impl WalReader {
         Self {
             max_bytes,
             state: State::Header,
-            partial: Vec::new(),
+            partial: Pages::default(),
             checksum: (0, 0),
             committed: Ok(None),
             pending: Ok(BTreeMap::new()),
@@ -59,31 +60,21 @@ impl WalReader {
     }
 
     pub(super) fn feed(&mut self, mut bytes: &[u8]) {
+        let mut units = std::mem::take(&mut self.partial);
         loop {
             let needed = match self.state {
                 State::Header => HEADER_BYTES,
                 State::Frames(format) => FRAME_HEADER_BYTES.saturating_add(format.page_bytes),
                 State::Ended => return,
             };
-            let missing = needed.saturating_sub(self.partial.len());
-            let Some((part, rest)) = bytes.split_at_checked(missing) else {
-                return self.partial.extend_from_slice(bytes);
-            };
-            bytes = rest;
-
-            let mut unit = std::mem::take(&mut self.partial);
-            unit.extend_from_slice(part);
+            let Some(unit) = units.next(&mut bytes, needed) else { break };
             let next_format = match self.state {
-                State::Frames(format) => self.take_frame(&unit, format),
-                _ => self.take_header(&unit),
+                State::Frames(format) => self.take_frame(unit, format),
+                _ => self.take_header(unit),
             };
-            self.state = match next_format {
-                Some(format) => State::Frames(format),
-                None => State::Ended,
-            };
-            unit.clear();
-            self.partial = unit;
+            self.state = next_format.map_or(State::Ended, State::Frames);
         }
+        self.partial = units;
     }
 
     /// Returns `None` if no transaction in the log is complete.

@@ -3,6 +3,7 @@
 use std::io::{self, Write};
 
 use veritar_core::escaped_short;
+use veritar_core::keep_tail;
 
 /// A longer line is truncated.
 const MAX_LINE_BYTES: usize = 16 << 10;
@@ -20,17 +21,17 @@ pub(crate) trait LineReader {
 #[derive(Default)]
 pub(crate) struct Lines<R> {
     reader: R,
-    line: Vec<u8>,
+    lines: veritar_core::Lines<MAX_LINE_BYTES>,
 }
 
 impl<R: LineReader> Lines<R> {
     pub(crate) fn new(reader: R) -> Self {
-        Self { reader, line: Vec::new() }
+        Self { reader, lines: Default::default() }
     }
 
     pub(crate) fn finish(mut self) -> R {
-        if !self.line.is_empty() {
-            self.reader.add_line(&self.line);
+        if let Some((line, _)) = self.lines.finish() {
+            self.reader.add_line(line);
         }
         self.reader
     }
@@ -38,15 +39,7 @@ impl<R: LineReader> Lines<R> {
 
 impl<R: LineReader> Write for Lines<R> {
     fn write(&mut self, bytes: &[u8]) -> io::Result<usize> {
-        for piece in bytes.split_inclusive(|byte| *byte == b'\n') {
-            let text = piece.strip_suffix(b"\n");
-            let room = MAX_LINE_BYTES - self.line.len();
-            self.line.extend(text.unwrap_or(piece).iter().take(room));
-            if text.is_some() {
-                self.reader.add_line(&self.line);
-                self.line.clear();
-            }
-        }
+        self.lines.update(bytes, |line, _| self.reader.add_line(line));
         Ok(bytes.len())
     }
 
@@ -75,8 +68,7 @@ impl Tail {
 
 impl Write for Tail {
     fn write(&mut self, bytes: &[u8]) -> io::Result<usize> {
-        self.0.extend_from_slice(&bytes[bytes.len().saturating_sub(TAIL_BYTES)..]);
-        self.0.drain(..self.0.len().saturating_sub(TAIL_BYTES));
+        keep_tail(&mut self.0, bytes, TAIL_BYTES);
         Ok(bytes.len())
     }
 

@@ -21,10 +21,11 @@ use veritar_archive::{
     ContentKind, ContentOrigin, FileName, SingleFile, SkipAllSink, SqlEngine, SqlProgram, classify, detect_sql_dump,
 };
 use veritar_core::code::{self, Severity};
+use veritar_core::known::product;
 use veritar_core::{counted, escaped_short, parent_path, to_u64};
 use veritar_history::document::{Database, DatabaseKind, is_generic_rule_set};
 use veritar_steps::{DatabaseNames, SeriesRestore};
-use veritar_verify::Verification;
+use veritar_verify::Outcome;
 
 use super::confinement::{Scratch, Watch};
 use super::extract::{ExtractError, extract_files};
@@ -61,13 +62,8 @@ pub(super) fn rehearse(
     }
 
     let scratch = Scratch::create(&context.options.work_parent).map_err(|error| context.options.no_work_dir(&error))?;
-    let mut restorer = Restorer {
-        context,
-        rehearsal,
-        scratch: &scratch,
-        listed: &outcome.contents.databases,
-        skipped: BTreeMap::new(),
-    };
+    let mut restorer =
+        Restorer { context, rehearsal, scratch: &scratch, listed: &outcome.databases, skipped: BTreeMap::new() };
     let restored = restorer.restore(backup);
     restorer.list_what_was_left_out(outcome);
     rehearsal.merge_steps();
@@ -90,7 +86,7 @@ pub(super) fn rehearse(
     Ok(())
 }
 
-pub(super) fn is_of_unknown_product(outcome: &Verification) -> bool {
+pub(super) fn is_of_unknown_product(outcome: &Outcome) -> bool {
     outcome.rules.iter().all(|rules| rules.id == NO_PRODUCT)
 }
 
@@ -331,7 +327,7 @@ impl Restorer<'_, '_> {
             return Ok(());
         };
         // Among ordinary files, the check is optional. For a backup of SQLite, it is the whole rehearsal.
-        if place.member.is_none() || self.rehearsal.product == "sqlite" {
+        if place.member.is_none() || self.rehearsal.product == product::SQLITE {
             return Err(not_possible(obstacle.message));
         }
         self.skip(obstacle.not_tried, place);
@@ -352,13 +348,13 @@ impl Restorer<'_, '_> {
         self.skipped.entry(what).and_modify(|skipped| skipped.others += 1).or_insert(Skipped { first, others: 0 });
     }
 
-    fn list_what_was_left_out(self, outcome: &Verification) {
+    fn list_what_was_left_out(self, outcome: &Outcome) {
         let rehearsal = self.rehearsal;
         for (what, Skipped { first, others }) in self.skipped {
             let more = if others == 0 { String::new() } else { format!(" and {others} more") };
             rehearsal.left_out.push(format!("{what} ({first}{more})"));
         }
-        let unreadable = outcome.contents.counts.map_or(0, |counts| counts.not_checked);
+        let unreadable = outcome.content_counts().map_or(0, |counts| counts.not_checked);
         if unreadable > 0 {
             rehearsal
                 .left_out

@@ -8,7 +8,7 @@ use std::path::{Path, PathBuf};
 use veritar_core::code::Severity;
 use veritar_io::ArchivePath;
 use veritar_steps::{Command, Extraction, Reading, SQLITE_LOGS, Source as ExtractionSource, Step};
-use veritar_verify::{Archive, ExtractOptions, Request, SeverityOverrides, VerifyOptions, verify_with_facts};
+use veritar_verify::{Archive, ExtractOptions, SeverityOverrides, VerifyOptions, verify};
 
 use super::extraction::extract_watched;
 use super::{FILE, Place, Restorer};
@@ -169,7 +169,7 @@ impl Restorer<'_, '_> {
         let extraction =
             extract_watched(full.open(), &target, options, context.secrets, context.options, self.rehearsal)?;
         // The increments are read from the newest to the oldest.
-        for (verified, read) in chain.iter().rev().zip(extraction.verifications()) {
+        for (verified, read) in chain.iter().rev().zip(extraction.outcomes()) {
             check_unchanged(**verified, read.digests)?;
         }
         if let Some(members) = extraction.extracted
@@ -206,8 +206,7 @@ impl Restorer<'_, '_> {
         let (read, severities) = (self.context.member_options(), severities(reading));
         let options = VerifyOptions { read, severities, ..self.context.options.dump_verification.clone() };
         let (archive, secrets) = (Archive::of(&ArchivePath::from(path)), &mut WithoutPrompts(self.context.secrets));
-        let verification =
-            self.rehearsal.step("read the dump", || verify_with_facts(archive, Request::default(), &options, secrets));
+        let verification = self.rehearsal.step("read the dump", || verify(archive, &options, secrets));
         let verification = verification.map_err(|error| Failure::InputOutput(error.to_string()))?;
 
         let source = Source::Member(path.to_owned());

@@ -11,6 +11,7 @@ use veritar_archive::{
     ContentKind, ContentOrigin, ExpectedContent, FileName, HEAD_BYTES, MemberAction, SingleFile, Sink, SqlEngine,
     classify,
 };
+use veritar_core::keep_head;
 use veritar_core::{Entry, normalized, split_path, to_u64, to_usize};
 use veritar_io::Chunk;
 use veritar_probe::DumpVersions;
@@ -183,8 +184,7 @@ impl Sink for Survey<'_> {
     }
 
     fn data(&mut self, chunk: &Chunk) -> ControlFlow<()> {
-        let missing = HEAD_BYTES - self.head.len();
-        self.head.extend_from_slice(chunk.bytes.get(..missing).unwrap_or(&chunk.bytes));
+        keep_head(&mut self.head, &chunk.bytes, HEAD_BYTES);
         ControlFlow::Continue(())
     }
 

@@ -16,12 +16,13 @@ use serde::de::IgnoredAny;
 use veritar_core::GivenDigest;
 use veritar_core::code::{Code, Severity};
 use veritar_core::hex;
+use veritar_core::known::capture;
 use veritar_history::document::{
     Accounts, ArchiveRecord, Compared, ContentChecks, Coverage, Finding, Inventory, Report, Rule, SecretMember,
     Secrets, Skipped, TextOrBytes, Tool, UnlistedFindings,
 };
 use veritar_rule::AppliedRuleSet;
-use veritar_verify::{ByteCounts, Comparison, Layer, MemberCounts, Verification};
+use veritar_verify::{ByteCounts, Comparison, Layer, MemberCounts, Outcome};
 
 use crate::archive_report::ArchiveReport;
 use crate::summary::Summary;
@@ -61,13 +62,13 @@ pub(crate) fn is_document(input: impl io::Read) -> bool {
     tool.is_this() && (archives.is_some() || series.is_some())
 }
 
-fn outcome_record(outcome: &Verification) -> ArchiveRecord {
+fn outcome_record(outcome: &Outcome) -> ArchiveRecord {
     let time = |seconds: i64| Timestamp::from_second(seconds).ok();
     let has_members = outcome.totals.is_some();
     ArchiveRecord {
         source: outcome.source.clone(),
         bytes: outcome.bytes,
-        parts: outcome.contents.parts.clone(),
+        parts: outcome.parts.clone(),
         made: outcome.backup_time().and_then(time),
         newest_member: outcome.newest_member.and_then(time),
         modified: outcome.modified.and_then(time),
@@ -78,23 +79,18 @@ fn outcome_record(outcome: &Verification) -> ArchiveRecord {
         layers: outcome.layers.iter().map(Layer::to_record).collect(),
         inventory: has_members.then(|| inventory(outcome)),
         content_checks: outcome
-            .contents
-            .counts
+            .content_counts()
             .map(|counts| ContentChecks { checked: counts.checked, not_checked: counts.not_checked }),
-        databases: outcome.contents.databases.clone(),
+        databases: outcome.databases.clone(),
         facts: Some(outcome.facts.clone()),
         secrets: has_members.then(|| secrets(outcome)),
         blobs: outcome.blobs.clone(),
         accounts: outcome.totals.map(accounts),
         relaxed: outcome.relaxed.clone(),
         rules: outcome.rules.iter().map(rule).collect(),
-        unapplied_rules: outcome.contents.unapplied_rules.clone(),
-        findings: outcome
-            .findings
-            .iter()
-            .map(|finding| Finding { policy: outcome.contents.policy.of(finding), ..finding.into() })
-            .collect(),
-        unlisted_findings: outcome.contents.unlisted.iter().map(unlisted).collect(),
+        unapplied_rules: outcome.unapplied_rules.clone(),
+        findings: outcome.findings.iter().map(Finding::from).collect(),
+        unlisted_findings: outcome.unlisted.iter().map(unlisted).collect(),
         skipped: crate::counts::skipped_checks(outcome).map(skipped).collect(),
         coverage: outcome.coverage.iter().map(coverage).collect(),
         ..ArchiveRecord::default()
@@ -118,12 +114,12 @@ fn compared(comparison: &Comparison) -> Compared {
     }
 }
 
-fn inventory(outcome: &Verification) -> Inventory {
+fn inventory(outcome: &Outcome) -> Inventory {
     let MemberCounts { files, directories, links, others, content_bytes, .. } = outcome.inventory;
     Inventory { files, directories, links, others, content_bytes }
 }
 
-fn secrets(outcome: &Verification) -> Secrets {
+fn secrets(outcome: &Outcome) -> Secrets {
     let member = |member: &veritar_verify::SecretMember| SecretMember {
         entry: TextOrBytes::of(&member.path).into_owned(),
         what: member.what.iter().copied().map(Cow::Borrowed).collect(),
@@ -145,7 +141,7 @@ fn rule(applied: &AppliedRuleSet) -> Rule {
         title: applied.title.clone(),
         product: applied.product.clone(),
         sha256: hex(&applied.sha256),
-        version: captures.get("version").cloned(),
+        version: captures.get(capture::VERSION.name()).cloned(),
         root: applied.root.as_deref().map(|root| TextOrBytes::of(root).into_owned()),
         captures,
         why: applied.why.clone(),

@@ -8,11 +8,12 @@ use std::io::{self, Write};
 
 use jiff::Timestamp;
 use serde::{Deserialize, Serialize};
+use veritar_core::known::capture;
 use veritar_core::{code, escaped_message};
 use veritar_history::document::{Overall, Tool};
 use veritar_history::{BackupTime, ChainLink, Item, ItemKind, TimeSource};
 use veritar_rule::ARCHIVE_ONLY;
-use veritar_verify::{SizedPath, Verification};
+use veritar_verify::{Outcome, SizedPath};
 
 use crate::cause::deciding_finding;
 use crate::json::write_json_pretty;
@@ -107,8 +108,8 @@ struct PrivateKeys {
 
 impl ShownArchive {
     /// Describes a verification that was asked for an overview.
-    pub fn of(verified: &Verification) -> Self {
-        let mut overview = verified.contents.overview.clone().unwrap_or_default();
+    pub fn of(verified: &Outcome) -> Self {
+        let mut overview = verified.overview.clone().unwrap_or_default();
         // A single dump is read as one member, whose name and time are made up.
         if verified.packaging().is_single_file() {
             (overview.dates, overview.files) = (None, Vec::new());
@@ -140,7 +141,7 @@ impl ShownArchive {
             }),
             partial: verified.inventory.entries > 0 && verified.facts.volatile_bytes.is_none(),
             files: verified.inventory.files,
-            unopened: verified.contents.counts.map(|counts| counts.not_checked).filter(|count| *count > 0),
+            unopened: verified.content_counts().map(|counts| counts.not_checked).filter(|count| *count > 0),
             content_bytes: if overview.bytes > 0 { overview.bytes } else { verified.inventory.content_bytes },
             oldest_file: overview.dates.and_then(|(oldest, _)| time(oldest)),
             newest_file: overview.dates.and_then(|(_, newest)| time(newest)),
@@ -164,7 +165,7 @@ impl ShownArchive {
 
     /// Returns the description to store for an intact archive, or `None` if anything about it is doubtful. The archive
     /// may lack rules.
-    pub fn to_stored(verified: &Verification) -> Option<Vec<u8>> {
+    pub fn to_stored(verified: &Outcome) -> Option<Vec<u8>> {
         let has_unread_sidecar = verified.findings.iter().any(|finding| *finding.code == code::SOURCE_NOT_COMPARED);
         if has_unread_sidecar || doubting_warning(verified).is_some() {
             return None;
@@ -207,27 +208,27 @@ impl ShownArchive {
     }
 }
 
-fn products(verified: &Verification) -> Vec<Product> {
+fn products(verified: &Outcome) -> Vec<Product> {
     let sets = verified.rules.iter().filter(|set| set.id != ARCHIVE_ONLY);
     sets.map(|set| {
         let captures = set.captures.iter().filter(|(_, value)| !value.is_empty());
         let mut facts: BTreeMap<_, _> =
             captures.map(|(name, value)| (escaped_message(name), escaped_message(value))).collect();
-        let version = facts.remove("version").or_else(|| facts.remove("server_version"));
+        let version = facts.remove(capture::VERSION.name()).or_else(|| facts.remove(capture::SERVER_VERSION.name()));
         Product { title: escaped_message(&set.title), version, facts }
     })
     .collect()
 }
 
 /// Returns the repositories that have a tag in the metadata of DTR.
-fn tagged_repositories(verified: &Verification) -> Option<(String, Vec<String>)> {
+fn tagged_repositories(verified: &Outcome) -> Option<(String, Vec<String>)> {
     let images = verified.blobs.as_ref()?.images.iter();
     let names: BTreeSet<&str> = images.filter_map(|image| Some(image.name.rsplit_once(':')?.0)).collect();
     (!names.is_empty()).then(|| ("repositories".to_owned(), names.into_iter().map(escaped_message).collect()))
 }
 
 /// Returns the databases and their tables, beginning with the largest.
-fn databases(verified: &Verification) -> Vec<Database> {
+fn databases(verified: &Outcome) -> Vec<Database> {
     let items = || verified.facts.census.iter().flat_map(|census| &census.items);
     // `pg_dump --format tar` adds a script that has no rows of its own.
     let is_restore_script = |path: &str, item: &Item| {

@@ -13,7 +13,7 @@ use anstyle::Style;
 use veritar_core::code::{self, Severity};
 use veritar_core::{Container, Finding, LayerFormat, counted, escaped, escaped_message, escaped_short, human_bytes};
 use veritar_rule::{ARCHIVE_ONLY, CoverageStatus};
-use veritar_verify::{Integrity, Verification};
+use veritar_verify::{Integrity, Outcome};
 
 use crate::prose::{TextWriter, usual_rows};
 use crate::row::wide_row_label;
@@ -26,7 +26,7 @@ use crate::vendor::{vendor_result, write_vendor_check};
 /// The most warnings and notes that are shown for an archive that passes.
 const MAX_FINDINGS: usize = 2;
 
-pub(super) fn write_pass(out: &mut dyn TextWriter, outcome: &Verification) -> io::Result<()> {
+pub(super) fn write_pass(out: &mut dyn TextWriter, outcome: &Outcome) -> io::Result<()> {
     let mut warnings = warnings(outcome);
     let result = match outcome.count_findings(Severity::Warning) {
         0 => crate::counts::result_without_problems(outcome),
@@ -50,8 +50,8 @@ pub(super) fn write_pass(out: &mut dyn TextWriter, outcome: &Verification) -> io
     not_checked.push("whether a restore succeeds".to_owned());
     rows.push(Row::new("not checked", &not_checked));
 
-    if !outcome.contents.unapplied_rules.is_empty() {
-        let rules: Vec<String> = outcome.contents.unapplied_rules.iter().map(|rules| escaped_message(rules)).collect();
+    if !outcome.unapplied_rules.is_empty() {
+        let rules: Vec<String> = outcome.unapplied_rules.iter().map(|rules| escaped_message(rules)).collect();
         rows.push(Row::new("skipped", &rules));
     }
     rows.extend(vendor_result(outcome).map(|result| Row::new("vendor", &[result])));
@@ -71,11 +71,11 @@ pub(super) fn write_pass(out: &mut dyn TextWriter, outcome: &Verification) -> io
 }
 
 /// Writes the single line for an archive that passes as one of many.
-pub(crate) fn write_pass_line(out: &mut dyn TextWriter, outcome: &Verification) -> io::Result<()> {
+pub(crate) fn write_pass_line(out: &mut dyn TextWriter, outcome: &Outcome) -> io::Result<()> {
     let mut ids: Vec<&str> = outcome.rules.iter().map(|set| set.id.as_str()).filter(|id| *id != ARCHIVE_ONLY).collect();
     ids.dedup();
     let mut results = vec![human_bytes(outcome.bytes)];
-    if let count @ 2.. = outcome.contents.parts.len() {
+    if let count @ 2.. = outcome.parts.len() {
         results.push(counted(count, "part"));
     }
     results.extend(doubt(outcome).or_else(|| ids.is_empty().then(|| "intact".to_owned())));
@@ -97,7 +97,7 @@ pub(crate) fn write_pass_line(out: &mut dyn TextWriter, outcome: &Verification) 
 }
 
 /// Returns the text after the verdict on an intact archive that no rules match.
-pub(crate) fn unknown_result(outcome: &Verification) -> String {
+pub(crate) fn unknown_result(outcome: &Outcome) -> String {
     match outcome.count_findings(Severity::Warning) {
         0 => "intact, but no rules match it".to_owned(),
         _ if let Some(doubt) = doubt(outcome) => format!("{doubt}, and no rules match it"),
@@ -105,7 +105,7 @@ pub(crate) fn unknown_result(outcome: &Verification) -> String {
     }
 }
 
-pub(super) fn write_unknown(out: &mut dyn TextWriter, outcome: &Verification) -> io::Result<()> {
+pub(super) fn write_unknown(out: &mut dyn TextWriter, outcome: &Outcome) -> io::Result<()> {
     write_verdict(out, outcome, &unknown_result(outcome))?;
 
     Row::new("checked", &checks_made(outcome)).write(out)?;
@@ -116,11 +116,11 @@ pub(super) fn write_unknown(out: &mut dyn TextWriter, outcome: &Verification) ->
     write_vendor_check(out, outcome)
 }
 
-fn warnings(outcome: &Verification) -> Vec<&Finding> {
+fn warnings(outcome: &Outcome) -> Vec<&Finding> {
     outcome.findings.iter().filter(|finding| finding.severity == Severity::Warning).collect()
 }
 
-fn write_verdict(out: &mut dyn TextWriter, outcome: &Verification, result: &str) -> io::Result<()> {
+fn write_verdict(out: &mut dyn TextWriter, outcome: &Outcome, result: &str) -> io::Result<()> {
     out.headline(
         &format!("{} {}: ", styled_verdict(outcome.verdict.into()), escaped(outcome.source.as_bytes())),
         result,
@@ -128,7 +128,7 @@ fn write_verdict(out: &mut dyn TextWriter, outcome: &Verification, result: &str)
 }
 
 /// Lists the checks that were made, the strongest evidence first. The parts of a split archive precede them.
-pub fn checks_made(outcome: &Verification) -> Vec<String> {
+pub fn checks_made(outcome: &Outcome) -> Vec<String> {
     let mut checks = Vec::from_iter(describe_parts(outcome));
     if outcome.findings.iter().any(|finding| *finding.code == code::OPENPGP_SIGNATURE_GOOD) {
         checks.push("signature".to_owned());
@@ -140,14 +140,12 @@ pub fn checks_made(outcome: &Verification) -> Vec<String> {
             checks.push(check);
         }
     }
-    checks.extend(
-        (outcome.contents.required_paths > 0).then(|| counted(outcome.contents.required_paths, "required path")),
-    );
+    checks.extend((outcome.required_paths > 0).then(|| counted(outcome.required_paths, "required path")));
     let layers = outcome.packaging().layers.iter().zip(&outcome.layers);
     let verified = layers.filter(|(_, layer)| layer.integrity == Some(Integrity::Verified));
     checks.extend(verified.map(|(typed, layer)| layer_check(typed.format, layer.format)));
     checks.extend(container_check(outcome));
-    if let Some(counts) = outcome.contents.counts.filter(|counts| counts.checked > 0) {
+    if let Some(counts) = outcome.content_counts().filter(|counts| counts.checked > 0) {
         checks.push(format!("format of {}", counted(counts.checked, "file")));
     }
     checks
@@ -174,7 +172,7 @@ fn layer_check(format: LayerFormat, name: &str) -> String {
     }
 }
 
-fn container_check(outcome: &Verification) -> Option<String> {
+fn container_check(outcome: &Outcome) -> Option<String> {
     let members = &outcome.inventory;
     match outcome.packaging().container? {
         Container::Tar => Some(counted(members.entries, "tar member")),
@@ -186,7 +184,7 @@ fn container_check(outcome: &Verification) -> Option<String> {
 }
 
 /// Lists the rule sets that say what the archive must contain.
-fn rule_sets(outcome: &Verification) -> Vec<String> {
+fn rule_sets(outcome: &Outcome) -> Vec<String> {
     let mut names = Vec::new();
     for applied in outcome.rules.iter().filter(|applied| applied.id != ARCHIVE_ONLY) {
         let name = format!("{} ({})", applied.id, escaped(applied.title.as_bytes()));
@@ -198,15 +196,15 @@ fn rule_sets(outcome: &Verification) -> Vec<String> {
 }
 
 /// Lists what the verdict does not cover, the most important first.
-fn not_checked(outcome: &Verification) -> Vec<String> {
+fn not_checked(outcome: &Outcome) -> Vec<String> {
     let mut gaps = Vec::new();
     if rule_sets(outcome).is_empty() {
-        let files = if outcome.contents.required_paths > 0 { "other files" } else { "files" };
+        let files = if outcome.required_paths > 0 { "other files" } else { "files" };
         gaps.push(format!("whether {files} are missing"));
     }
     gaps.extend(missing_checksums(outcome).map(str::to_owned));
     gaps.extend(missing_authentication(outcome).map(str::to_owned));
-    if let Some(counts) = outcome.contents.counts.filter(|counts| counts.not_checked > 0) {
+    if let Some(counts) = outcome.content_counts().filter(|counts| counts.not_checked > 0) {
         gaps.push(format!("content of {}", counted(counts.not_checked, "file")));
     }
     if outcome.findings.iter().any(|finding| *finding.code == code::IMAGE_NOT_UNPACKED) {
@@ -219,7 +217,7 @@ fn not_checked(outcome: &Verification) -> Vec<String> {
 }
 
 /// Names what an encryption does not prove, although users may expect that it does.
-pub(crate) fn missing_authentication(outcome: &Verification) -> Option<&'static str> {
+pub(crate) fn missing_authentication(outcome: &Outcome) -> Option<&'static str> {
     let is_signed = outcome.findings.iter().any(|finding| *finding.code == code::OPENPGP_SIGNATURE_GOOD);
     let mut layers = outcome.packaging().layers.iter().zip(&outcome.layers);
     let is_authenticated =
@@ -234,7 +232,7 @@ pub(crate) fn missing_authentication(outcome: &Verification) -> Option<&'static 
 }
 
 /// Names what cannot be checked if the archive is a tar that no checksum covers.
-pub fn missing_checksums(outcome: &Verification) -> Option<&'static str> {
+pub fn missing_checksums(outcome: &Outcome) -> Option<&'static str> {
     let gap = if has_product_rules(outcome) {
         "some changed bytes (tar has no checksums)"
     } else {
@@ -244,7 +242,7 @@ pub fn missing_checksums(outcome: &Verification) -> Option<&'static str> {
 }
 
 /// Describes the data that this kind of backup never contains.
-fn not_included(outcome: &Verification) -> io::Result<Option<Row>> {
+fn not_included(outcome: &Outcome) -> io::Result<Option<Row>> {
     let absent = outcome.coverage.iter().filter(|line| line.status == CoverageStatus::AbsentByDesign);
     let names: Vec<String> = absent.map(|line| escaped(line.data.as_bytes()).to_string()).collect();
     // The names can contain commas.

@@ -6,7 +6,7 @@ mod problems;
 
 use std::io;
 
-use veritar_verify::{Verdict, Verification};
+use veritar_verify::{Outcome, Verdict};
 
 use crate::prose::TextWriter;
 use crate::text::lacks_only_rules;
@@ -23,7 +23,7 @@ pub(crate) fn is_short(out: &dyn TextWriter, verbose: bool) -> bool {
 }
 
 /// Writes the short report on one archive.
-pub(crate) fn write_short_report(out: &mut dyn TextWriter, outcome: &Verification) -> io::Result<()> {
+pub(crate) fn write_short_report(out: &mut dyn TextWriter, outcome: &Outcome) -> io::Result<()> {
     if outcome.verdict == Verdict::Pass {
         intact::write_pass(out, outcome)
     } else if outcome.verdict == Verdict::Inconclusive && lacks_only_rules(outcome) {

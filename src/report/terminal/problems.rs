@@ -13,7 +13,7 @@ use std::io;
 use veritar_core::code::{self, OnError, Severity};
 use veritar_core::{Finding, PlainCause, counted, escaped, escaped_message, escaped_short, to_u64};
 use veritar_rule::{RuleOrigin, VendorResult};
-use veritar_verify::{Verdict, Verification};
+use veritar_verify::{Outcome, Verdict};
 
 use super::explanation::{Detail, has_own_explanation, write_short_explanation};
 use crate::cause::{deciding_finding, ranked};
@@ -37,7 +37,7 @@ const ROWS_FOR_ONE_CAUSE: usize = 10;
 const VISIBLE_ROWS: usize = 23;
 
 /// Writes the problems, and ends with the verdict. The cause is only repeated if it may have scrolled away.
-pub(super) fn write_problems_and_verdict(out: &mut dyn TextWriter, outcome: &Verification) -> io::Result<()> {
+pub(super) fn write_problems_and_verdict(out: &mut dyn TextWriter, outcome: &Outcome) -> io::Result<()> {
     let problems = Problems::of(outcome);
     let (detail, rows) = problems.fitting_detail()?;
     problems.write_findings(out, detail)?;
@@ -52,7 +52,7 @@ pub(super) fn write_problems_and_verdict(out: &mut dyn TextWriter, outcome: &Ver
 ///
 /// # Errors
 /// The output could not be written.
-pub fn write_problems(out: &mut dyn TextWriter, outcome: &Verification) -> io::Result<()> {
+pub fn write_problems(out: &mut dyn TextWriter, outcome: &Outcome) -> io::Result<()> {
     let problems = Problems::of(outcome);
     // A full report, such as that of `extract` in a pipe, keeps its explanations.
     let detail = if out.is_short() { problems.fitting_detail()?.0 } else { Detail::Everything };
@@ -60,13 +60,13 @@ pub fn write_problems(out: &mut dyn TextWriter, outcome: &Verification) -> io::R
     problems.write_findings(out, detail)
 }
 
-fn subject(outcome: &Verification) -> String {
+fn subject(outcome: &Outcome) -> String {
     format!("{} {}: ", styled_verdict(outcome.verdict.into()), escaped(outcome.source.as_bytes()))
 }
 
 /// The findings of an archive, divided by their roles.
 struct Problems<'a> {
-    outcome: &'a Verification,
+    outcome: &'a Outcome,
     cause: Option<&'a Finding>,
     /// With `--fail-on warning`, the problems can be warnings.
     severity: Severity,
@@ -79,7 +79,7 @@ struct Problems<'a> {
 }
 
 impl<'a> Problems<'a> {
-    fn of(outcome: &'a Verification) -> Self {
+    fn of(outcome: &'a Outcome) -> Self {
         let cause = deciding_finding(outcome);
         let severity = cause.map_or(Severity::Error, |finding| finding.severity);
         // If no error shows damage, the user must see the warning that suggests it before accepting the archive.
@@ -171,7 +171,7 @@ impl<'a> Problems<'a> {
         {
             result += &format!(" by the rules {}", escaped_message(&rules.join(", ")));
         }
-        match outcome.contents.vendor_check.as_ref().map(|check| &check.result) {
+        match outcome.vendor_check.as_ref().map(|check| &check.result) {
             Some(VendorResult::Met) => result += "; the vendor's check is met",
             Some(VendorResult::NotMet(_)) => result += "; the vendor's check is not met",
             Some(VendorResult::NotIntact) | None => {}
@@ -180,7 +180,7 @@ impl<'a> Problems<'a> {
             result += "; settings relaxed the checks";
         }
 
-        let unlisted_warnings = outcome.contents.unlisted.total(Severity::Warning);
+        let unlisted_warnings = outcome.unlisted.total(Severity::Warning);
         let warnings = to_u64(self.hidden_warnings).saturating_add(unlisted_warnings);
         let mut others = self.problems.clone();
         let missing_parts = take_missing_parts(&mut others).len();

@@ -7,6 +7,8 @@
 use std::collections::HashMap;
 use std::ops::Range;
 
+use veritar_core::known::probed;
+
 use crate::evaluation::abbreviated_list;
 use crate::kind::{CaptureSource, Relation, Rule, RuleKind};
 use crate::problem::Problems;
@@ -180,7 +182,7 @@ fn can_be_paired(unused: &[&Rule], set: &RuleSetContent) -> bool {
 /// conflict if it finds different values, so it reports a key and a certificate that do not belong together.
 fn compares_keys(rule: &Rule) -> bool {
     let RuleKind::Capture(capture) = &rule.kind else { return false };
-    matches!(&capture.source, CaptureSource::Fact { name, .. } if name == "public-key")
+    matches!(&capture.source, CaptureSource::Fact { name, .. } if name == probed::PUBLIC_KEY)
 }
 
 fn uses_probe(set: &RuleSetContent, name: &str) -> bool {

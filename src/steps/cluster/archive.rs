@@ -5,6 +5,7 @@
 
 use std::fmt;
 
+use veritar_core::known::product;
 use veritar_core::{LayerFormat, OpensslOptions, PrintedCommand, Protection, shell_quoted};
 use veritar_history::PackagingLayer;
 use veritar_history::cluster::{AuditedArchive as _, PartKind};
@@ -44,7 +45,7 @@ fn decryption_options(archive: &ArchiveRecord) -> Vec<String> {
 /// Returns the commands that pass a backup of UCP or DTR to the product's `restore`. A backup that was packed with its
 /// parent directory is repacked first, and completely, because the product deletes its data before it reads.
 pub(super) fn pass_to_product(archive: &ArchiveRecord, restore: &str) -> String {
-    let rules = archive.rules.iter().filter(|rules| matches!(&*rules.product, "ucp" | "dtr"));
+    let rules = archive.rules.iter().filter(|rules| matches!(&*rules.product, product::UCP | product::DTR));
     let mut roots = rules.filter_map(|rules| rules.root.clone()?.into_bytes().ok());
     let Some(parent) = roots.find(|root| !root.is_empty()) else { return pipe(archive, restore) };
 

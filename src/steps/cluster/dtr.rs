@@ -3,6 +3,7 @@
 //! DTR (Docker Trusted Registry, later renamed MSR) runs on a cluster that UCP manages. Each of its servers is called a
 //! *replica*. The metadata is its database, which is backed up separately from the images.
 
+use veritar_core::known::{capture, recorded};
 use veritar_core::shell_quoted;
 use veritar_history::cluster::ProductImage;
 use veritar_history::cluster::registry_origin::is_storage;
@@ -59,7 +60,8 @@ fn ucp_need(set: ClusterRestore<'_>) -> String {
 /// Returns the ID that the restored replica gets. It must be the one in the name of the volume with the images.
 fn replica(set: ClusterRestore<'_>) -> &str {
     let archives = [set.images, set.dtr].into_iter().flatten();
-    let mut stated = archives.filter_map(|archive| archive.captured("replica").or(archive.recorded("replica")));
+    let mut stated =
+        archives.filter_map(|archive| archive.captured(capture::REPLICA).or(archive.recorded(recorded::REPLICA)));
     stated.find(|id| id.bytes().all(|byte| byte.is_ascii_hexdigit())).unwrap_or("REPLICA_ID")
 }
 

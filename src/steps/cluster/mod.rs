@@ -25,6 +25,7 @@ pub use successors::is_successor;
 pub use target::{DtrPorts, RestoreTarget};
 pub use ucp::ucp_restore_command;
 
+use veritar_core::known::capture;
 use veritar_core::{PrintedCommand, code};
 use veritar_history::cluster::registry_origin::{belongs_to_dtr, belongs_to_msr_3};
 use veritar_history::cluster::{AuditedArchive as _, PartKind};
@@ -161,7 +162,7 @@ impl<'a> ClusterRestore<'a> {
 
     /// Returns the ID of the installation of UCP that was backed up.
     pub fn ucp_instance(self) -> Option<&'a str> {
-        self.ucp?.captured("cluster")
+        self.ucp?.captured(capture::CLUSTER)
     }
 
     /// Whether the steps install DTR or MSR 2.

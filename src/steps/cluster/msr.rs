@@ -5,6 +5,7 @@
 //!
 //! The commands follow "Restore from an MSR backup" and "Restore the data extract" in the manual of MSR 3.1.
 
+use veritar_core::known::recorded;
 use veritar_core::shell_quoted;
 use veritar_history::cluster::Orchestrator;
 use veritar_history::cluster::registry_origin::msr_stack;
@@ -29,8 +30,9 @@ struct Installation {
 
 impl Installation {
     fn on_kubernetes(name: &str, metadata: &ArchiveRecord, set: ClusterRestore<'_>) -> Self {
-        let context = set.target.context.as_deref().or(metadata.recorded("context")).unwrap_or("KUBE_CONTEXT");
-        let namespace = set.target.namespace.as_deref().or(metadata.recorded("namespace")).unwrap_or("MSR_NAMESPACE");
+        let context = set.target.context.as_deref().or(metadata.recorded(recorded::CONTEXT)).unwrap_or("KUBE_CONTEXT");
+        let namespace =
+            set.target.namespace.as_deref().or(metadata.recorded(recorded::NAMESPACE)).unwrap_or("MSR_NAMESPACE");
         let [name, context, namespace] = [name, context, namespace].map(shell_quoted);
         let kubectl = format!("kubectl --context {context} --namespace {namespace}");
         let api = format!("deployment/{name}-api");
@@ -66,7 +68,7 @@ impl Installation {
 }
 
 pub(super) fn steps(metadata: &ArchiveRecord, set: ClusterRestore<'_>) -> Vec<Step> {
-    let (deployment, stack) = (metadata.recorded("installation"), set.archives().find_map(msr_stack));
+    let (deployment, stack) = (metadata.recorded(recorded::INSTALLATION), set.archives().find_map(msr_stack));
     let name = set.target.installation.as_deref().or(deployment).or(stack).unwrap_or("MSR_INSTALLATION");
     let stated = deployment.map(|_| Orchestrator::Kubernetes).or(stack.map(|_| Orchestrator::Swarm));
     let orchestrator = set.target.orchestrator.or(stated);
@@ -74,8 +76,8 @@ pub(super) fn steps(metadata: &ArchiveRecord, set: ClusterRestore<'_>) -> Vec<St
     let Installation { place, find, restore, register, restart } =
         if is_on_swarm { Installation::on_swarm(name) } else { Installation::on_kubernetes(name, metadata, set) };
 
-    let version = metadata.recorded("version").or(metadata.version()).unwrap_or("3");
-    let mut needs = Vec::from_iter(metadata.recorded("image").map(|image| format!("the image {image}")));
+    let version = metadata.recorded(recorded::VERSION).or(metadata.version()).unwrap_or("3");
+    let mut needs = Vec::from_iter(metadata.recorded(recorded::IMAGE).map(|image| format!("the image {image}")));
     if orchestrator.is_none() {
         needs.push(assumed("Kubernetes") + "; for Swarm, run `veritar restore` with `--orchestrator swarm`");
     }

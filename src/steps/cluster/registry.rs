@@ -3,6 +3,7 @@
 //! DTR (Docker Trusted Registry) needs a database, its metadata, besides the images. A *plain* registry needs only the
 //! images.
 
+use veritar_core::known::{recorded, rule_set};
 use veritar_history::cluster::registry_origin::{archived_volume, belongs_to_dtr, belongs_to_msr_3};
 use veritar_history::cluster::{AuditedArchive as _, PartKind};
 use veritar_history::document::ArchiveRecord;
@@ -21,7 +22,7 @@ const DEFAULT_DIRECTORY: &str = "/var/lib/registry";
 /// The backup of the metadata may simply be missing, so the archive itself is examined. It needs DTR if it comes from a
 /// DTR server, or if it names its layers by ID instead of by digest.
 pub(super) fn is_plain(archive: &ArchiveRecord) -> bool {
-    let has_ids = archive.rules.iter().any(|rules| rules.id == "dtr-images-id");
+    let has_ids = archive.rules.iter().any(|rules| rules.id == rule_set::DTR_IMAGES_ID);
     archive.part() == Some(PartKind::Images) && !belongs_to_dtr(archive) && !belongs_to_msr_3(archive) && !has_ids
 }
 
@@ -43,13 +44,13 @@ pub(super) fn steps(images: &ArchiveRecord) -> Vec<Step> {
 fn storage(images: &ArchiveRecord) -> Option<RestorePath> {
     // The images come from a PersistentVolumeClaim of Kubernetes. A new claim gets a different directory, so the user
     // has to supply it.
-    if images.recorded("claim").is_some() {
+    if images.recorded(recorded::CLAIM).is_some() {
         return Some(RestorePath::at("IMAGE_VOLUME"));
     }
 
     match archived_volume(images) {
         Some(volume) => Some(RestorePath::in_data_root(&format!("/volumes/{volume}/_data"))),
-        None => recorded_path(images, "directory").map(RestorePath::at),
+        None => recorded_path(images, recorded::DIRECTORY).map(RestorePath::at),
     }
 }
 

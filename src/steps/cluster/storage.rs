@@ -1,5 +1,6 @@
 //! Finds out where a registry kept its images, and builds the step that puts them back.
 
+use veritar_core::known::{capture, recorded};
 use veritar_core::{human_bytes, human_duration, shell_quoted};
 use veritar_history::cluster::registry_origin::{archived_volume, is_storage};
 use veritar_history::document::ArchiveRecord;
@@ -35,9 +36,9 @@ pub(super) struct Share<'a> {
 impl<'a> Storage<'a> {
     /// Returns the storage that a receipt or the paths in the archive state.
     pub(super) fn of(set: ClusterRestore<'a>) -> Option<Self> {
-        let recorded = |archive: &'a ArchiveRecord| match archive.recorded("volume") {
+        let recorded = |archive: &'a ArchiveRecord| match archive.recorded(recorded::VOLUME) {
             Some(volume) => Self::of_volume(volume, archive),
-            None => recorded_path(archive, "host-path").map(Self::HostPath),
+            None => recorded_path(archive, recorded::HOST_PATH).map(Self::HostPath),
         };
         let by_receipt = [set.images, set.dtr].into_iter().flatten().find_map(recorded);
         by_receipt.or_else(|| Self::of_volume(archived_volume(set.images?)?, set.images?))
@@ -48,10 +49,10 @@ impl<'a> Storage<'a> {
         if name.contains('/') || !name.starts_with(char::is_alphanumeric) {
             return None;
         }
-        let device = archive.recorded("volume-device");
+        let device = archive.recorded(recorded::VOLUME_DEVICE);
         let is_share_of_dtr = ["dtr-nfs-registry-", "dtr-registry-nfs-"].iter().any(|start| name.starts_with(start));
-        if is_share_of_dtr || archive.recorded("volume-type").is_some_and(|kind| kind.starts_with("nfs")) {
-            let options = archive.recorded("volume-options").unwrap_or("addr=NFS_SERVER,rw");
+        if is_share_of_dtr || archive.recorded(recorded::VOLUME_TYPE).is_some_and(|kind| kind.starts_with("nfs")) {
+            let options = archive.recorded(recorded::VOLUME_OPTIONS).unwrap_or("addr=NFS_SERVER,rw");
             return Some(Self::Nfs(Share {
                 // DTR creates and deletes the volumes with its own names.
                 volume: if is_share_of_dtr { "dtr-images" } else { name },
@@ -60,7 +61,8 @@ impl<'a> Storage<'a> {
                 path: device.and_then(|device| device.get(device.find('/')?..)).unwrap_or("/NFS_PATH"),
             }));
         }
-        let is_local = device.is_none() && archive.recorded("volume-driver").is_none_or(|driver| driver == "local");
+        let is_local =
+            device.is_none() && archive.recorded(recorded::VOLUME_DRIVER).is_none_or(|driver| driver == "local");
         Some(if is_local { Self::Volume(name.to_owned()) } else { Self::External(name) })
     }
 
@@ -119,7 +121,7 @@ pub(super) fn recorded_path<'a>(archive: &'a ArchiveRecord, fact: &str) -> Optio
 
 /// Returns the directory in the archive that holds the images.
 pub(super) fn storage_member(images: &ArchiveRecord) -> &str {
-    images.captured("storage").unwrap_or("docker")
+    images.captured(capture::STORAGE).unwrap_or("docker")
 }
 
 /// Returns the step that unpacks the directory `member` of the archive to `target`. The images come before the

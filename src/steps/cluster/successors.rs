@@ -3,6 +3,7 @@
 //! MKE 4 (Mirantis Kubernetes Engine) succeeds the cluster manager UCP, and MSR 4 (Mirantis Secure Registry) succeeds
 //! the registry DTR. MSR 4 runs either with Docker Compose or on Kubernetes, where the tool Velero backs it up.
 
+use veritar_core::known::capture;
 use veritar_core::shell_quoted;
 use veritar_history::document::ArchiveRecord;
 
@@ -107,7 +108,7 @@ fn harbor(record: &ArchiveRecord) -> Vec<Step> {
         },
     ];
 
-    if record.captured("state") != Some("shut-down") {
+    if record.captured(capture::STATE) != Some("shut-down") {
         steps.push(Step {
             action: "Restore the database from its dump".to_owned(),
             needs: vec![

@@ -4,6 +4,7 @@
 //! such as the manager's address were *captured* from the archive during its verification.
 
 use core::net::{IpAddr, SocketAddr};
+use veritar_core::known::{Capture, capture, recorded};
 use veritar_history::cluster::SWARM_LOCK;
 
 use veritar_core::{PrintedCommand, shell_quoted};
@@ -23,7 +24,7 @@ fn directory() -> RestorePath {
 /// Returns whether the backed-up Swarm had autolock enabled. The manager's private key in the archive is then encrypted
 /// with the Swarm's unlock key.
 pub(super) fn is_locked(archive: &ArchiveRecord) -> bool {
-    archive.captured("locked") == Some("yes")
+    archive.captured(capture::IS_LOCKED) == Some(true)
 }
 
 /// Wraps a `command` that prints secrets, so that its output goes to a private file in the home directory instead of
@@ -33,21 +34,22 @@ pub(super) fn keep_private(command: &str, file: &str) -> String {
 }
 
 /// The captured settings that the restore deletes with `docker-state.json`, each with the option that sets it again.
-const NETWORK_SETTINGS: [(&str, &str); 4] = [
-    ("data_path_address", "--data-path-addr"),
-    ("data_path_port", "--data-path-port"),
-    ("address_pools", "--default-addr-pool"),
-    ("subnet_size", "--default-addr-pool-mask-length"),
+const NETWORK_SETTINGS: [(Capture<str>, &str); 4] = [
+    (capture::DATA_PATH_ADDRESS, "--data-path-addr"),
+    (capture::DATA_PATH_PORT, "--data-path-port"),
+    (capture::ADDRESS_POOLS, "--default-addr-pool"),
+    (capture::SUBNET_SIZE, "--default-addr-pool-mask-length"),
 ];
 
 /// Returns the address at which the other nodes reached the manager. Without a port, Docker takes the one that it
 /// listens on.
 fn advertised_address(archive: &ArchiveRecord) -> Option<&str> {
     let among_managers = archive
-        .captured("node")
-        .zip(archive.captured("manager_addresses"))
+        .captured(capture::NODE)
+        .zip(archive.captured(capture::MANAGER_ADDRESSES))
         .and_then(|(node, all)| all.split(',').find_map(|manager| manager.strip_prefix(node)?.strip_prefix('=')));
-    let candidates = [archive.captured("address"), among_managers, archive.recorded("advertise-address")];
+    let candidates =
+        [archive.captured(capture::ADDRESS), among_managers, archive.recorded(recorded::ADVERTISE_ADDRESS)];
     let is_specific = |address: &&str| host_of(address).parse::<IpAddr>().is_ok_and(|ip| !ip.is_unspecified());
     candidates.into_iter().flatten().find(is_specific)
 }
@@ -75,14 +77,14 @@ fn is_node(id: &str) -> String {
 
 /// Returns the command that ends a step on any engine but the restored manager, if the archive states its ID.
 pub(super) fn require_restored_manager(archive: &ArchiveRecord) -> Option<String> {
-    let is_restored = is_node(archive.captured("node")?);
+    let is_restored = is_node(archive.captured(capture::NODE)?);
     Some(format!("{is_restored} || {{ echo 'this is not the restored manager' >&2; exit 1; }}"))
 }
 
 /// Returns the path of the Swarm directory inside the archive, such as `var/lib/docker/swarm`. It is the parent of the
 /// directory `certificates`, whose path the rules capture.
 fn directory_in_archive(archive: &ArchiveRecord) -> &str {
-    let certificates = archive.captured("certificates").unwrap_or("var/lib/docker/swarm/certificates");
+    let certificates = archive.captured(capture::CERTIFICATES).unwrap_or("var/lib/docker/swarm/certificates");
     certificates.strip_suffix("certificates").unwrap_or_default().trim_end_matches('/')
 }
 
@@ -114,7 +116,7 @@ fn unpack(archive: &ArchiveRecord) -> Step {
         format!("rm -rf {new}"),
     ]);
 
-    let version = archive.captured("engine").unwrap_or("of the same version");
+    let version = archive.captured(capture::ENGINE).unwrap_or("of the same version");
     Step {
         action: "Unpack the Swarm backup".to_owned(),
         warning: Some("stops Docker, and with it every container on this machine"),
@@ -128,7 +130,7 @@ fn unpack(archive: &ArchiveRecord) -> Step {
 fn start(archive: &ArchiveRecord) -> Step {
     let address = shell_quoted(advertised_address(archive).unwrap_or("MANAGER_ADDRESS"));
     let mut init = format!("docker swarm init --force-new-cluster --advertise-addr {address}");
-    if let Some(address) = archive.captured("listen").filter(|address| *address != DEFAULT_LISTEN_ADDRESS) {
+    if let Some(address) = archive.captured(capture::LISTEN).filter(|address| *address != DEFAULT_LISTEN_ADDRESS) {
         init += &format!(" --listen-addr {}", shell_quoted(address));
     }
     for (capture, option) in NETWORK_SETTINGS {
@@ -151,7 +153,7 @@ fn start(archive: &ArchiveRecord) -> Step {
         directory().with_suffix("/certificates/swarm-node.key"),
     ));
 
-    let node = archive.captured("node");
+    let node = archive.captured(capture::NODE);
     match node {
         // If an earlier attempt was interrupted, the Swarm may already be restored.
         Some(node) => {

@@ -3,6 +3,7 @@
 //! An option comes first, then the receipt, then the archive. A value that none of them states is either a placeholder,
 //! or a default that the step names as an assumption.
 
+use veritar_core::known::{capture, recorded};
 use veritar_core::shell_quoted;
 use veritar_history::cluster::{Orchestrator, ProductImage};
 use veritar_history::document::ArchiveRecord;
@@ -52,9 +53,10 @@ pub(super) struct Image {
 
 impl Image {
     pub(super) fn of(product: ProductImage, archive: &ArchiveRecord) -> Self {
-        let mut stated = [archive.recorded("image"), archive.captured("ucp_image")].into_iter().flatten();
+        let mut stated =
+            [archive.recorded(recorded::IMAGE), archive.captured(capture::UCP_IMAGE)].into_iter().flatten();
         let stated = stated.find(|repository| ProductImage::is_repository(repository));
-        let version = archive.recorded("image").and(archive.recorded("version")).or(archive.version());
+        let version = archive.recorded(recorded::IMAGE).and(archive.recorded(recorded::VERSION)).or(archive.version());
         let repository = stated.map_or_else(|| product.public_repository(version), str::to_owned);
         let tag = version.unwrap_or(match product {
             ProductImage::Ucp => "UCP_VERSION",
@@ -81,13 +83,13 @@ impl<'a> ClusterRestore<'a> {
         // The backup of UCP may be from another manager.
         match self.swarm {
             Some(archive) => swarm::address(archive),
-            None => self.ucp?.captured("address"),
+            None => self.ucp?.captured(capture::ADDRESS),
         }
     }
 
     /// Returns the first manager's address for the traffic of overlay networks, if it had a separate one.
     pub fn data_path_address(self) -> Option<&'a str> {
-        self.swarm?.captured("data_path_address").filter(|address| Some(*address) != self.manager_address())
+        self.swarm?.captured(capture::DATA_PATH_ADDRESS).filter(|address| Some(*address) != self.manager_address())
     }
 
     /// Returns the port that UCP takes on a manager. A URL is only the second choice, because it may be that of a load
@@ -98,11 +100,12 @@ impl<'a> ClusterRestore<'a> {
     }
 
     fn archived_ucp_port(self) -> Option<u16> {
-        self.ucp?.captured("ucp_port")?.parse().ok()
+        self.ucp?.captured(capture::UCP_PORT)?.try_into().ok()
     }
 
     fn stated_ucp_url(self) -> Option<String> {
-        let recorded = self.dtr.and_then(|dtr| dtr.recorded("ucp-url")).or_else(|| self.ucp?.recorded("url"));
+        let recorded =
+            self.dtr.and_then(|dtr| dtr.recorded(recorded::UCP_URL)).or_else(|| self.ucp?.recorded(recorded::URL));
         let url = self.target.ucp_url.as_deref().or(recorded)?;
         Some(format!("https://{}", url.trim_start_matches("https://").trim_end_matches('/')))
     }
@@ -124,8 +127,8 @@ impl<'a> ClusterRestore<'a> {
     /// Returns the ports that DTR is restored with.
     pub fn dtr_ports(self) -> DtrPorts {
         let recorded = |fact| self.dtr?.recorded(fact)?.parse().ok();
-        let http = self.target.dtr_http_port.or_else(|| recorded("http-port"));
-        let https = self.target.dtr_https_port.or_else(|| recorded("https-port"));
+        let http = self.target.dtr_http_port.or_else(|| recorded(recorded::HTTP_PORT));
+        let https = self.target.dtr_https_port.or_else(|| recorded(recorded::HTTPS_PORT));
         DtrPorts {
             http: http.unwrap_or(HTTP_PORT),
             https: https.unwrap_or(HTTPS_PORT),

@@ -6,6 +6,7 @@
 //! Swarm, where the restore creates one. An audit cannot know on which machine its steps will run, so without a backup
 //! of the Swarm, the commands ask the engine.
 
+use veritar_core::known::capture;
 use veritar_core::shell_quoted;
 use veritar_history::cluster::ProductImage;
 use veritar_history::document::ArchiveRecord;
@@ -89,7 +90,7 @@ fn uninstall_from_live_swarm(ucp: &ArchiveRecord, set: ClusterRestore<'_>, image
     let mut commands = vec![FIND_SWARM.to_owned(), REQUIRE_MANAGER.to_owned()];
     commands.extend(FIND_INSTALLATION.map(str::to_owned));
     commands.extend(interlock::save(set));
-    if let Some(id) = ucp.captured("cluster").map(shell_quoted) {
+    if let Some(id) = ucp.captured(capture::CLUSTER).map(shell_quoted) {
         commands.push(format!(
             "if test \"$swarm\" = {id} || grep -qxF -e {id} <<< \"$instances\"; then\n  \
                {} && exit 0\n  \
@@ -129,7 +130,7 @@ fn uninstall_from_restored_swarm(
     image: &Image,
 ) -> Step {
     let name = &image.name;
-    let run = match ucp.captured("cluster").map(shell_quoted) {
+    let run = match ucp.captured(capture::CLUSTER).map(shell_quoted) {
         Some(id) => uninstall_command(image, &id),
         None => {
             format!("docker container run --rm -it {} {name} uninstall-ucp --interactive", run_options(DOCKER_SOCKET))

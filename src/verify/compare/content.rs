@@ -3,7 +3,7 @@
 //! The *content digest* is one SHA-256 over the paths and digests of all members.
 
 use veritar_core::from_hex;
-use veritar_history::document::reported_archives;
+use veritar_history::reported_archives;
 
 use crate::digest::HashAlgorithms;
 

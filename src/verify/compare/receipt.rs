@@ -4,19 +4,20 @@ use serde_json::Value;
 use serde_json::error::Category;
 use veritar_core::code::Severity;
 use veritar_core::from_hex;
+use veritar_core::known::Producer;
 use veritar_history::document::{Overall, Receipt, TOOL_NAME, parse_json};
-use veritar_history::name_before_rejection;
+use veritar_history::{LoadError, name_before_rejection};
 
 use super::{Record, RecordContent, RecordedDigest, Rejection};
 
 pub(super) fn parse(origin: &str, json: &[u8]) -> Record {
-    match Receipt::parse(json) {
+    match veritar_history::load::<Receipt>(json) {
         Ok(receipt) => {
             // If the field `created` is missing, the parser fills in 0. That value means that the time is unknown.
             let created = receipt.created.as_second();
             let backup_time = if created > 0 { Some(created) } else { None };
             // The backup of any other product must match the rules of that product.
-            let is_of_published_output = receipt.product == "command" && receipt.has_passed();
+            let is_of_published_output = receipt.is_by(Producer::Command) && receipt.has_passed();
             let is_rejected = origin.strip_suffix(".json").and_then(name_before_rejection).is_some();
             let is_unfinished = is_rejected && receipt.verdict == Overall::Error;
             let rejection = if is_unfinished {
@@ -30,7 +31,11 @@ pub(super) fn parse(origin: &str, json: &[u8]) -> Record {
                 if is_unfinished { RecordContent::None("the backup did not finish") } else { digests(&receipt) };
             Record { is_receipt: true, backup_time, is_of_published_output, rejection, ..Record::new(origin, content) }
         }
-        Err(error) if error.classify() == Category::Data && is_other_document(json) => {
+        Err(LoadError::Later(_)) if is_other_document(json) => {
+            Record::new(origin, RecordContent::None("it is not a veritar receipt"))
+        }
+        Err(error @ LoadError::Later(_)) => Record::unreadable(origin, error.to_string()),
+        Err(LoadError::Invalid(error)) if error.classify() == Category::Data && is_other_document(json) => {
             Record::new(origin, RecordContent::None("it is not a veritar receipt"))
         }
         Err(error) => Record::unreadable(origin, format!("damaged receipt: {error}")),

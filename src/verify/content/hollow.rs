@@ -3,6 +3,7 @@
 use std::collections::HashSet;
 
 use veritar_core::code::{self, Severity};
+use veritar_core::known::probed;
 use veritar_core::{Depth, Finding, Location, SkippedCheck};
 use veritar_history::document::{Database, DatabaseKind};
 use veritar_probe::{NO_DEFINITIONS, ProbeResult};
@@ -54,7 +55,7 @@ impl HollowDatabases {
     }
 
     pub(crate) fn add_probed(&mut self, result: &ProbeResult) {
-        self.has_member_without_rows |= result.facts().iter().any(|(name, value)| name == "rows" && value == "0");
+        self.has_member_without_rows |= result.fact(probed::ROWS) == Some("0");
         let tables = result.tables.as_deref().map_or(&[][..], |tables| &tables.listed);
         let mut names = tables.iter().map(|table| &table.name);
         match result.sql {
@@ -102,7 +103,7 @@ impl HollowDatabases {
         {
             let fix = Some("Check that the backup job copies the database that the application uses.".to_owned());
             let finding = Finding::new(&code::DUMP_NO_ROWS, location(database), "the database contains no rows");
-            findings.push(Finding { fix, ..finding });
+            findings.push(finding.with_optional_fix(fix));
         }
     }
 }

@@ -15,7 +15,6 @@ use veritar_core::{
     escaped_short,
 };
 use veritar_envelope::TrustPolicy;
-use veritar_history::document::Database;
 use veritar_history::{Unreadable, suggests_data_loss};
 use veritar_io::{CHUNK_BYTES, MemorySource, Source};
 use veritar_probe::ContentFault;
@@ -28,13 +27,12 @@ use crate::archive::Archive;
 use crate::digest::HashAlgorithms;
 use crate::error::Error;
 use crate::options::{Progress, ReadOptions, VerifyOptions};
+use crate::read::second_pass::{SecondPass, StoredBytes};
+use crate::read::settle::{ReadOutcome, is_about_trailing_data};
+use crate::read::verification::read_opened;
 use crate::reader::{ArchiveReader, GzipDecoding};
-use crate::result::Verification;
-use crate::second_pass::{SecondPass, StoredBytes};
-use crate::settle::{ReadOutcome, is_about_trailing_data};
 use crate::severity_overrides::SeverityOverrides;
 use crate::survey::{InnerRequirements, RequiredPattern, SurveyRequest};
-use crate::verification::{MemberDigests, read_opened};
 
 /// A compressed member may expand to this size before its compression ratio is limited. The value is lower than for a
 /// separate archive, because one archive can have many such members.
@@ -82,6 +80,8 @@ impl InnerOptions {
             severities: SeverityOverrides::default(),
             previous_bytes: None,
             judged_content: outer.judged_content.clone(),
+            required: Vec::new(),
+            exclusions: Arc::clone(&outer.exclusions),
         };
         let has_no_rules = matches!(outer.rules.as_slice(), [only] if only.id() == ARCHIVE_ONLY);
         Self { base, may_open, has_no_rules, outer_encryption, with_rules: OnceLock::new() }
@@ -275,7 +275,7 @@ impl InnerArchive {
             recorded: requirements.patterns(),
             ..SurveyRequest::default()
         };
-        let mut read = read_opened(reader, options, secrets, None, survey, &[], MemberDigests::Discard)?;
+        let mut read = read_opened(reader, options, secrets, None, survey)?;
         let evaluator = read.verified.as_mut().and_then(|verified| verified.evaluator.as_mut());
         if let (Some(second_pass), Some(evaluator)) = (second_pass, evaluator) {
             second_pass.run_if_needed(evaluator.files(), &options.read)?;
@@ -295,17 +295,17 @@ impl InnerArchive {
             Some(verified) if read.read_outcome.is_complete() => verified.facts.duplicity_changes.take(),
             _ => None,
         };
-        let Verification { outcome, contents, facts } = read.conclude(options);
+        let outcome = read.conclude(options);
         let database = match is_single_file {
-            true => only_file.map(|database| Database { is_packed: true, ..database }),
+            true => only_file.map(databases::packed),
             false => databases::from_inner_rules(&outcome.rules, &outcome.findings),
         };
 
         let is_about_no_data = |finding: &Finding| [&code::TAR_NO_FILES, &code::TAR_NO_MEMBERS].contains(&finding.code);
         let has_data = !outcome.findings.iter().any(is_about_no_data);
-        let not_checked = contents.counts.map_or(0, |counts| counts.not_checked);
+        let not_checked = outcome.counts.map_or(0, |counts| counts.not_checked);
         let counts = ContentCounts { checked: 1, not_checked };
-        let facts = Some(Box::new(facts));
+        let facts = Some(Box::new(outcome.facts));
         let mut result = MemberResult {
             has_data,
             is_encrypted,
@@ -367,7 +367,7 @@ impl InnerArchive {
             }
         }
 
-        for (code, severity, count) in contents.unlisted.iter() {
+        for (code, severity, count) in outcome.unlisted.iter() {
             if damage.iter().chain(&incomplete).any(|fault| (fault.code, fault.severity) == (code, Some(severity))) {
                 result.unlisted.add(code, severity, count);
             }

@@ -1,6 +1,7 @@
 //! Determines when a backup began. A tar does not record that, and most sources only give a range of times.
 
 use jiff::{SignedDuration, Timestamp};
+use veritar_core::known::recorded;
 use veritar_history::document::Receipt;
 
 /// The longest time that a backup is assumed to take. This is used only where no source states the start.
@@ -126,8 +127,9 @@ fn from_receipt(receipt: &Receipt, newest_member: Option<Timestamp>, now: Timest
     }
 
     // `veritar backup command --path old.tar` runs no command and packs no members. It copies an earlier backup.
-    let is_copy =
-        receipt.ran.is_empty() && receipt.facts.contains_key("path") && !receipt.facts.contains_key("members");
+    let is_copy = receipt.ran.is_empty()
+        && receipt.facts.contains_key(recorded::PATH)
+        && !receipt.facts.contains_key(recorded::MEMBERS);
     if is_copy {
         return Some(before(created, newest_member));
     }

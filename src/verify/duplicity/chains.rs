@@ -13,8 +13,8 @@ use veritar_probe::DuplicityRole;
 
 use super::{parse, seconds};
 use crate::error::Error;
-use crate::outcome::Verdict;
-use crate::result::Verification;
+use crate::verdict::outcome::Outcome;
+use crate::verdict::outcome::Verdict;
 
 /// A set is read again after this many seconds, because storage can decay.
 const MAX_AGE: u64 = 7 * 24 * 3600;
@@ -115,10 +115,7 @@ impl<'k> Chains<'k> {
     }
 
     /// Passes each older chain to `verify`, unless it is known to be intact.
-    pub(crate) fn check_older(
-        &self,
-        mut verify: impl FnMut(OmittedFiles) -> Result<Verification, Error>,
-    ) -> OtherChains {
+    pub(crate) fn check_older(&self, mut verify: impl FnMut(OmittedFiles) -> Result<Outcome, Error>) -> OtherChains {
         let mut others = OtherChains::default();
         for (position, chain) in self.chains.iter().enumerate().rev() {
             let is_older = position + 1 < self.chains.len();
@@ -165,9 +162,9 @@ fn version_of(file: &ArchivePath) -> Option<String> {
 }
 
 /// Returns the first error, and whether it shows damage.
-fn fault_of(result: Result<Verification, Error>) -> Option<(String, bool)> {
+fn fault_of(result: Result<Outcome, Error>) -> Option<(String, bool)> {
     match result {
-        Ok(Verification { outcome, .. }) => {
+        Ok(outcome) => {
             let error = outcome.findings.iter().find(|finding| finding.severity == Severity::Error)?;
             Some((format!("{} ({})", error.message, error.code.id), outcome.verdict == Verdict::Fail))
         }

@@ -4,6 +4,7 @@
 //! entry, and `deleted/PATH` for whatever is gone. A signature has a checksum for each block, which gives the size of
 //! the file to within one block.
 
+use veritar_core::keep_head;
 use veritar_core::{Entry, clipped_path};
 
 /// The lists of one chain take at most this much memory. That is enough for over half a million files.
@@ -61,7 +62,7 @@ impl ChangeList {
 
     pub(crate) fn add_data(&mut self, bytes: &[u8]) {
         let Some((size, header)) = &mut self.signature else { return };
-        header.extend(bytes.iter().take(HEADER_BYTES - header.len()));
+        keep_head(header, bytes, HEADER_BYTES);
         if let ([_, block, strong], Some(change)) = (header.as_chunks().0, self.changes.last_mut()) {
             let [block, strong] = [block, strong].map(|number| u64::from(u32::from_be_bytes(*number)));
             let blocks = size.saturating_sub(HEADER_BYTES as u64) / (WEAK_CHECKSUM_BYTES + strong);

@@ -220,8 +220,7 @@ fn all_deleted(last_with_files: i64) -> Finding {
         "Check that the source is mounted, and run the backup again. Keep this chain, because `duplicity restore --time \
          {last_with_files}` still restores the files."
     );
-    Finding { fix: Some(fix), ..Finding::new(&code::TAR_NO_FILES, Location::whole(), message) }
-        .with_severity(Severity::Error)
+    Finding::new(&code::TAR_NO_FILES, Location::whole(), message).with_fix(fix).with_severity(Severity::Error)
 }
 
 #[cfg(test)]

@@ -7,6 +7,7 @@
 use std::cmp::Ordering;
 use std::collections::HashMap;
 
+use veritar_core::keep_head;
 use veritar_core::{Entry, EntryKind, Finding, Location, code, counted, escaped_short, normalized};
 
 /// The memory that is charged for a remembered path, in addition to its length.
@@ -172,7 +173,7 @@ impl Chain {
             taken.covers_descendants = true;
         }
         for piece in bytes.split_inclusive(|byte| *byte == 0) {
-            self.record.extend(piece.iter().take(MAX_RECORD_BYTES - self.record.len()));
+            keep_head(&mut self.record, piece, MAX_RECORD_BYTES);
             if piece.ends_with(&[0])
                 && let [letter, name @ .., 0] = &*std::mem::take(&mut self.record)
             {
@@ -233,7 +234,7 @@ impl Chain {
             let message = format!("tar listed {files} that it did not archive, such as {first}");
             let fix =
                 "tar skips sockets, and files that it cannot read. If you need such a file, check its permissions.";
-            Finding { fix: Some(fix.to_owned()), ..Finding::new(&code::EXTRACT_LEFT_OUT, Location::whole(), message) }
+            Finding::new(&code::EXTRACT_LEFT_OUT, Location::whole(), message).with_fix(fix)
         });
         let gap = missing.iter().min().map(|first| {
             let message = format!(
@@ -245,7 +246,7 @@ impl Chain {
                 .doubt
                 .as_ref()
                 .map(|doubt| format!("Extract each archive on its own, and look for the files there: {doubt}."));
-            Finding { fix, ..Finding::new(&code::EXTRACT_CHAIN_GAP, Location::whole(), message) }
+            Finding::new(&code::EXTRACT_CHAIN_GAP, Location::whole(), message).with_optional_fix(fix)
         });
         let doubt =
             self.doubt.clone().map(|doubt| Finding::new(&code::EXTRACT_CHAIN_DOUBTFUL, Location::whole(), doubt));

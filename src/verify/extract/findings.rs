@@ -7,7 +7,7 @@ use veritar_core::code::{self, Code, Severity};
 use veritar_core::{Finding, Location, counted, escaped_short, to_u64};
 
 use super::{ExtractOptions, Policy};
-use crate::outcome::{Outcome, Verdict};
+use crate::verdict::outcome::{Outcome, Verdict};
 
 /// Removes the findings of the parsers that do not apply to an extraction, and updates the verdict.
 pub(super) fn remove_irrelevant(outcome: &mut Outcome) {
@@ -52,7 +52,7 @@ pub(super) fn refusals(unpacked: &Unpacked, policy: Policy) -> Vec<Finding> {
         _ if policy == Policy::AllOrNothing => None,
         _ => Some("If you need the content of a file, write it out with `veritar cat`.".to_owned()),
     };
-    findings.into_iter().map(|finding| Finding { fix: fix.clone(), ..finding }).collect()
+    findings.into_iter().map(|finding| finding.with_optional_fix(fix.clone())).collect()
 }
 
 pub(super) fn as_error_if(is_strict: bool, warning: Finding) -> Finding {
@@ -83,7 +83,7 @@ pub(super) fn warnings(unpacked: &Unpacked) -> impl Iterator<Item = Finding> {
             UnpackWarning::OwnerRenumbered => {
                 let fix = "For files that programs on this machine use, extract again with `--owners name`. For a \
                     container or an entire system, the numbers are right, and `--owners number` accepts them.";
-                Finding { fix: Some(fix.to_owned()), ..finding }
+                finding.with_fix(fix)
             }
             _ => finding,
         }

@@ -28,16 +28,15 @@ use veritar_core::{Area, Charset, Finding, SecretProvider, escaped_path};
 use veritar_io::ArchivePath;
 
 use crate::archive::Archive;
-use crate::checked::compare_inner_lists;
 use crate::compare::members::PathFilter;
 use crate::digest::HashAlgorithms;
 use crate::entry_points::{read_inside, verify};
 use crate::error::Error;
 use crate::options::{ReadOptions, VerifyOptions};
-use crate::outcome::{MemberCounts, Outcome, Verdict};
-use crate::result::{Contents, Verification};
-use crate::settle::ComparedRecords;
+use crate::read::checked::compare_inner_lists;
+use crate::read::settle::ComparedRecords;
 use crate::severity_overrides::SeverityOverrides;
+use crate::verdict::outcome::{MemberCounts, Outcome, Verdict};
 use crate::verifier::ListComparison;
 use placement::{DamagedFiles, Originals, Placement};
 use sink::{Destination, Tree};
@@ -120,26 +119,18 @@ pub struct Extraction {
     /// that was selected has been extracted. It does not say that the backup is complete, because no product's rules
     /// are applied.
     pub outcome: Outcome,
-    /// The outcomes of the archives around an inner archive, outermost first, or of the increments of a chain.
-    #[doc(hidden)]
-    pub outer: Vec<Verification>,
+    /// The outcomes of the increments of a chain, newest first.
+    increments: Vec<Outcome>,
     /// Whether the file system of the target cannot hold a member.
     #[doc(hidden)]
     pub is_target_unfit: bool,
-    contents: Contents,
 }
 
 impl Extraction {
-    /// Returns the results for all archives, outermost first.
+    /// Returns the outcomes of all archives. The last one is [`Self::outcome`].
     #[doc(hidden)]
-    pub fn verifications(&self) -> impl Iterator<Item = Verification> {
-        self.outer.iter().cloned().chain([self.innermost()])
-    }
-
-    /// Returns the result for the archive whose members were extracted.
-    #[doc(hidden)]
-    pub fn innermost(&self) -> Verification {
-        Verification { contents: self.contents.clone(), ..self.outcome.clone().into() }
+    pub fn outcomes(&self) -> impl Iterator<Item = &Outcome> {
+        self.increments.iter().chain(&self.outcome.outer).chain([&self.outcome])
     }
 }
 
@@ -226,9 +217,7 @@ pub fn extract(
     let archive = archive.into();
     let reopener = archive.reopener();
     let again = reopener.as_ref().map(|reopen| reopen as &dyn Fn() -> Archive);
-    let mut extraction = extract_into(&staging, ArchiveInput { archive, again }, options, secrets)?;
-    extraction.contents.describe_in(&mut extraction.outcome);
-    Ok(extraction)
+    extract_into(&staging, ArchiveInput { archive, again }, options, secrets)
 }
 
 /// Prepares an extraction to `target`.
@@ -332,7 +321,7 @@ impl<'a> ExtractionJob<'a> {
             let pass = self.read(Archive::of(path), None, destination, secrets)?;
             let Some(tree) = pass.tree else { return Ok(pass) };
             destination = Destination::Begun(Box::new(tree));
-            increments.extend(pass.extraction.verifications());
+            increments.push(pass.extraction.outcome);
         }
 
         let mut pass = self.read(archive, again, destination, secrets)?;
@@ -344,7 +333,7 @@ impl<'a> ExtractionJob<'a> {
             if outcome.verdict == Verdict::Pass {
                 outcome.verdict = Verdict::of(&outcome.findings, false);
             }
-            pass.extraction.outer = increments;
+            pass.extraction.increments = increments;
         }
         Ok(pass)
     }
@@ -357,7 +346,8 @@ impl<'a> ExtractionJob<'a> {
         destination: Destination<'a>,
         secrets: &mut dyn SecretProvider,
     ) -> Result<Pass<'a>, ExtractError> {
-        let (inside, options) = (&self.options.inside, self.verify_options());
+        let inside = &[&archive.inside[..], &self.options.inside].concat();
+        let options = self.verify_options();
         // `read_inside` compares the parts of an outer archive itself.
         let is_compared_later = !inside.is_empty() && archive.split.is_some();
         let volumes =
@@ -396,9 +386,7 @@ impl<'a> ExtractionJob<'a> {
                 }
             }
         }
-        let Some(Verification { mut outcome, contents, .. }) = outer.pop() else {
-            unreachable!("the outermost archive always has an outcome")
-        };
+        let Some(mut outcome) = outer.pop() else { unreachable!("the outermost archive always has an outcome") };
         let is_target_unfit = tree.as_ref().is_some_and(|tree| tree.is_abandoned && is_innermost_trusted);
         if is_target_unfit && let Some(abandoned) = tree.take() {
             // The archive was not read to its end, so nothing can be said about it.
@@ -408,7 +396,7 @@ impl<'a> ExtractionJob<'a> {
             chain.end_archive(&outcome.source);
         }
         // An inner archive is no better than the archives around it.
-        outcome.findings.splice(..0, outer.iter().flat_map(|outer| errors(outer)).cloned());
+        outcome.findings.splice(..0, outer.iter().flat_map(errors).cloned());
         outcome.judge(&options);
 
         let is_acceptable = !outcome.findings.iter().any(Finding::is_blocking) || self.policy == Policy::Salvage;
@@ -418,7 +406,8 @@ impl<'a> ExtractionJob<'a> {
         if tree.is_none() && outcome.verdict == Verdict::Pass {
             outcome.verdict = Verdict::Inconclusive;
         }
-        Ok(Pass { extraction: Extraction { extracted: None, outcome, outer, is_target_unfit, contents }, tree })
+        outcome.outer = outer;
+        Ok(Pass { extraction: Extraction { extracted: None, outcome, increments: Vec::new(), is_target_unfit }, tree })
     }
 
     /// Whether all of one local file is extracted. Hashing its members would take longer than writing them, while a

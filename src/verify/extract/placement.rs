@@ -137,7 +137,7 @@ impl<'a> Placement<'a> {
             add `--severity extract/left-out=warning`.";
         let severity = self.options.severities.get(&code::EXTRACT_LEFT_OUT).unwrap_or(Severity::Error);
         let finding = Finding::new(&code::EXTRACT_LEFT_OUT, Location::whole(), message).with_severity(severity);
-        Some(Finding { fix: Some(fix.to_owned()), ..finding })
+        Some(finding.with_fix(fix))
     }
 
     /// Returns the place that an unselected directory has if selected members lie below it.

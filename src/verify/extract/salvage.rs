@@ -21,12 +21,12 @@ use super::sink::{Tree, name_of_single_file};
 use super::{ArchiveInput, ExtractError, ExtractOptions, Extraction, ExtractionJob, Pass, Policy, findings};
 use crate::archive::Archive;
 use crate::compare::Record;
-use crate::conclusion::ReadArchive;
 use crate::options::ReadOptions;
 use crate::repair::{
     Certainty, ExpectedMembers, NewArchive, NewFile, RepairChange, RepairError, RepairRequest, Repaired, repair,
 };
-use crate::result::Contents;
+use crate::verdict::conclusion::ReadArchive;
+
 use crate::split::SplitArchive;
 
 /// The name of a single file that is salvaged from a stream.
@@ -208,17 +208,10 @@ fn copy_single_file<'a>(
     }
     tree.unpacker.end();
 
-    let mut outcome =
-        ReadArchive { is_for_extraction: true, ..ReadArchive::default() }.conclude(&job.verify_options()).outcome;
+    let mut outcome = ReadArchive { is_for_extraction: true, ..ReadArchive::default() }.conclude(&job.verify_options());
     archive_name.clone_into(&mut outcome.source);
     Ok(Pass {
-        extraction: Extraction {
-            extracted: None,
-            outcome,
-            outer: Vec::new(),
-            is_target_unfit: false,
-            contents: Contents::default(),
-        },
+        extraction: Extraction { extracted: None, outcome, increments: Vec::new(), is_target_unfit: false },
         tree: Some(tree),
     })
 }

@@ -5,7 +5,7 @@ use std::collections::HashMap;
 use veritar_core::{Finding, Location, code, composed, escaped_message, escaped_short, normalized, unescaped};
 
 use crate::compare::members::PathFilter;
-use crate::similar_paths::SimilarPaths;
+use crate::query::similar_paths::SimilarPaths;
 
 /// Suggestions are only collected for this many paths, because each costs time for every member.
 const MAX_SUGGESTED_PATHS: usize = 8;

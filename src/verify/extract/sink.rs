@@ -10,12 +10,12 @@ use veritar_io::{Chunk, Scratch};
 use super::placement::Placement;
 use super::{ExtractError, ExtractionJob, Policy};
 use crate::archive::Archive;
-use crate::conclusion::ReadArchive;
 use crate::error::Error;
 use crate::options::VerifyOptions;
-use crate::outcome::MemberCounts;
+use crate::read::verification::new_verifier;
 use crate::reader::ArchiveReader;
-use crate::verification::new_verifier;
+use crate::verdict::conclusion::ReadArchive;
+use crate::verdict::outcome::MemberCounts;
 use crate::verifier::{ListComparison, SelectionVerifier};
 
 /// The typeflag of the label of a tar, which stands for no file.

@@ -13,7 +13,7 @@ use super::block::{BLOCK_TAG, ColumnWriter, Columns, MAX_COLUMN_BYTES, SUMMARY_T
 use super::fields::{Note, Previous};
 use super::summary::{MemberTally, StoredFinding, Summary};
 use super::{ListedFile, PendingList, names};
-use crate::settle::{Settled, Unsettled};
+use crate::read::settle::{Settled, Unsettled};
 
 /// A block is full when it has this many members, or this many bytes. A search decodes the metadata of a whole block
 /// for one match, and smaller blocks compress less well.

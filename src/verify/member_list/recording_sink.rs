@@ -42,6 +42,7 @@ impl<S> RecordingSink<S> {
     }
 }
 
+#[deny(clippy::missing_trait_methods)]
 impl<S: Sink> Sink for RecordingSink<S> {
     fn tar_type(&mut self, tar_type: u8) {
         self.inner.tar_type(tar_type);
@@ -116,5 +117,9 @@ impl<S: Sink> Sink for RecordingSink<S> {
 
     fn segment(&mut self, segment: &Segment) {
         self.inner.segment(segment);
+    }
+
+    fn volume_label(&mut self, label: &[u8]) {
+        self.inner.volume_label(label);
     }
 }

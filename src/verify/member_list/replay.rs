@@ -17,8 +17,8 @@ use super::{ListedFile, NameFilter};
 use crate::compare::Record;
 use crate::digest::{Digests, HashAlgorithms};
 use crate::error::Error;
-use crate::settle::{ComparedRecords, ReadOutcome, Settled, Unsettled};
-use crate::unchanged::WithUnchanged;
+use crate::query::unchanged::WithUnchanged;
+use crate::read::settle::{ComparedRecords, ReadOutcome, Settled, Unsettled};
 
 /// The list of an archive that was intact when it was read.
 pub struct StoredList {

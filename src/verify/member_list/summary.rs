@@ -75,6 +75,8 @@ impl StoredFinding {
         let Self { code, severity, message, depth, offset, entry, why, fix } = self;
         let entry = entry.map(TextOrBytes::into_bytes).transpose().ok()?;
         let location = Location { depth: Depth(depth), offset, entry };
-        Some(Finding { code: code::find(&code)?, severity, message, location, rule: None, root: None, why, fix })
+        let mut finding = Finding::new(code::find(&code)?, location, message).with_severity(severity);
+        (finding.why, finding.fix) = (why, fix);
+        Some(finding)
     }
 }

@@ -15,6 +15,7 @@ pub(super) struct FindingCollector<'a> {
     pub(super) findings: CappedFindings,
 }
 
+#[deny(clippy::missing_trait_methods)]
 impl Sink for FindingCollector<'_> {
     fn volume_label(&mut self, label: &[u8]) {
         self.sink.volume_label(label);

@@ -30,16 +30,16 @@ use veritar_envelope::{
 };
 use veritar_io::{Chunk, MemorySource, Scratch};
 
-use crate::ambiguous_checksums::ChecksumPass;
 use crate::archive::Archive;
 use crate::compare::{Record, other_algorithms};
 use crate::digest::{ArchiveDigests, ArchiveHasher, HashAlgorithms, hash_source};
 use crate::error::Error;
 use crate::member_list::ListTarget;
 use crate::options::{Progress, ReadOptions};
+use crate::read::salvaging::{damage_without_salvaging, read_to_salvage, salvage_context};
+use crate::read::settle::{ComparedRecords, ReadOutcome, RequiredEncryption, Unsettled, is_named_like_encrypted};
 use crate::records::data_key_path;
-use crate::salvaging::{damage_without_salvaging, read_to_salvage, salvage_context};
-use crate::settle::{ComparedRecords, ReadOutcome, RequiredEncryption, Unsettled, is_named_like_encrypted};
+use crate::sidecar::ambiguous_checksums::ChecksumPass;
 use collector::FindingCollector;
 use non_archive::{about_decrypted, code_for_non_archive, is_backup_of_key, other_content};
 use secrets::CheckedSecrets;
@@ -207,16 +207,16 @@ impl ArchiveReader {
                 open_salvaged(file, &mut context)
             })
         } else if gzip == GzipDecoding::Parallel && source.is_in_memory() {
-            open_in_parallel(source, &limits, &options.trust, &mut checked_secrets, options.threads)
+            open_in_parallel(source, &options.for_layers(&limits), &mut checked_secrets)
         } else {
-            open_layers(source, &limits, &options.trust, &mut checked_secrets, options.threads)
+            open_layers(source, &options.for_layers(&limits), &mut checked_secrets)
         };
         if let Some(error) = checked_secrets.error {
             return Err(Error::Secret(error));
         }
         let checksum_pass = archive_again.map(|archive| {
-            let (limits, trust) = (options.limits.clone(), options.trust.clone());
-            Box::new(ChecksumPass { archive, limits, trust, secrets: checked_secrets.given.clone() })
+            let options = veritar_envelope::LayerOptions { threads: 1, ..options.for_layers(&options.limits) };
+            Box::new(ChecksumPass { archive, options, secrets: checked_secrets.given.clone() })
         });
         let used_secrets = checked_secrets.used;
         let given_secrets = (!checked_secrets.has_read_data_key).then_some(checked_secrets.given);

@@ -4,7 +4,7 @@ use veritar_archive::{ContentKind, ContentOrigin, FileName, Treatment, classify,
 use veritar_core::DATA_KEY_SUFFIX;
 use veritar_core::code::{self, Code};
 
-use crate::settle::OtherContent;
+use crate::read::settle::OtherContent;
 
 /// Decides whether a search would skip the decoded content that begins with `head`.
 pub(super) fn other_content(name: FileName<'_>, head: &[u8]) -> Option<OtherContent> {

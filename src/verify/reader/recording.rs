@@ -7,7 +7,7 @@ use crate::digest::HashAlgorithms;
 use crate::error::Error;
 use crate::member_list::{MemberRecorder, RecordingSink};
 use crate::queue::MemberQueue;
-use crate::settle::Settled;
+use crate::read::settle::Settled;
 
 impl ArchiveReader {
     /// Starts the list of the archive, if it has a target and the list would be valid for other commands too.

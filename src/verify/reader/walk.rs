@@ -7,7 +7,7 @@ use super::ArchiveReader;
 use crate::archive::Archive;
 use crate::error::Error;
 use crate::options::ReadOptions;
-use crate::settle::Unsettled;
+use crate::read::settle::Unsettled;
 
 /// Reads `archive` and passes its members to `sink`.
 ///

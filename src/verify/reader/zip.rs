@@ -11,8 +11,8 @@ use veritar_io::Scratch;
 
 use super::ArchiveReader;
 use crate::error::Error;
-use crate::settle::Unsettled;
-use crate::zip_copy::copy_checked_zip;
+use crate::read::settle::Unsettled;
+use crate::read::zip_copy::copy_checked_zip;
 
 impl ArchiveReader {
     /// Fetches the passphrases if the content is a zip archive that needs them.

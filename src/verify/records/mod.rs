@@ -167,7 +167,7 @@ pub fn sidecar_receipt(archive: &ArchivePath) -> Option<Receipt> {
     let path =
         failure_report(archive).or_else(|| archive.with_suffix(RECEIPT_SUFFIX)).filter(|path| !path.is_missing())?;
     let (_, json) = path.read_if_exists(RECORD_BYTES).ok()??;
-    Receipt::parse(&json).ok()
+    veritar_history::load::<Receipt>(&json).ok()
 }
 
 /// Returns the first bytes of an encrypted archive, as recorded in its receipt. See [`Receipt::encryption_header`].

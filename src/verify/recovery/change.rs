@@ -14,10 +14,10 @@ use super::{Advice, is_rereadable};
 use crate::compare::{CHANGED, Comparison, POSSIBLY_CHANGED, Record, UNCHANGED};
 use crate::options::ReadOptions;
 use crate::parity::{Parity, recorded_md5};
+use crate::read::settle::ComparedRecords;
 use crate::records::{FolderChecksums, link_target, sidecar_records};
 use crate::repair::ParityResult;
-use crate::settle::ComparedRecords;
-use crate::sidecars::compare_file;
+use crate::sidecar::attach::compare_file;
 
 /// The evidence that the first pass has collected.
 pub(crate) struct FirstPass<'a> {

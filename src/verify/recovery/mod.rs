@@ -15,10 +15,10 @@ use veritar_io::{ArchivePath, ReadAt};
 
 use crate::compare::Record;
 use crate::options::{ReadOptions, VerifyOptions};
-use crate::outcome::Outcome;
 use crate::parity::{Parity, ParityAssessment, ParityError};
 use crate::records::{FolderChecksums, POSTGRES_MANIFEST};
 use crate::repair::{ParityRepair, ParityResult};
+use crate::verdict::outcome::Outcome;
 
 pub(crate) use change::{FirstPass, find_change};
 

@@ -21,7 +21,7 @@ use super::inner_checksums;
 use super::survey::{ListComparison, MemberFacts, Survey, TRAILING_DATA, is_trailing_text, walk_content};
 use crate::error::Error;
 use crate::options::ReadOptions;
-use crate::settle::ReadOutcome;
+use crate::read::settle::ReadOutcome;
 
 /// These findings show that the zeros after the last member are not a regular end of the archive.
 const IRREGULAR_END: [&Code; 3] = [&code::TAR_TRAILING, &code::TAR_ZEROS_AT_END, &code::TAR_LONG_PADDING];

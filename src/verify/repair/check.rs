@@ -14,8 +14,8 @@ use crate::compare::{Record, other_algorithms};
 use crate::digest::DigestHasher;
 use crate::error::Error;
 use crate::options::ReadOptions;
+use crate::read::settle::ReadOutcome;
 use crate::reader::walk;
-use crate::settle::ReadOutcome;
 
 /// These warnings report bytes that belong to no member and no header. They may have overwritten members, or be the
 /// remains of members.

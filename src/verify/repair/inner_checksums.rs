@@ -14,7 +14,7 @@ use crate::archive::Archive;
 use crate::digest::HashAlgorithms;
 use crate::error::Error;
 use crate::options::{ReadOptions, VerifyOptions};
-use crate::verification::verify_without_advice;
+use crate::read::verification::verify_without_advice;
 
 /// The number of bytes at the start of a member that are enough to detect its format.
 const HEAD_BYTES: usize = 4096;

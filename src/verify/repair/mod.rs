@@ -43,7 +43,7 @@ use crate::parity::ParityAssessment;
 use crate::split::{SplitArchive, put_missing_parts_first};
 use check::ArchiveCheck;
 
-pub use crate::salvaging::errors_in_file;
+pub use crate::read::salvaging::errors_in_file;
 pub use assessment::{AssessedMember, Certainty, SalvageAssessment, assess_members};
 pub use expected::ExpectedMembers;
 pub use flipped_bit::BitEvidence;

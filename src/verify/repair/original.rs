@@ -19,8 +19,8 @@ use super::check::{ArchiveCheck, DigestMatch};
 use super::flipped_bit::{self, BitEvidence, FlippedBit};
 use super::{Attempt, Certainty, NewFile, RepairChange, RepairJob, UndoEvidence};
 use crate::archive::Archive;
+use crate::read::salvaging::salvage_context;
 use crate::records;
-use crate::salvaging::salvage_context;
 
 /// Bytes that are lost from the start of an encrypted archive are replaced with zeros, so that the remaining cipher
 /// blocks stay aligned. To bound the size of the file, the number of zeros is taken modulo this value. The alignment is

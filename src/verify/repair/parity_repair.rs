@@ -15,7 +15,7 @@ use super::{Attempt, Certainty, NewFile, RepairChange, RepairJob, Repaired};
 use crate::compare::Record;
 use crate::options::ReadOptions;
 use crate::parity::{Parity, ParityAssessment, ParityError};
-use crate::salvaging::is_complete_backup;
+use crate::read::salvaging::is_complete_backup;
 
 /// A repair with PAR2 files. `verify` also runs it as a trial, so that it never recommends a repair that `repair`
 /// would refuse.

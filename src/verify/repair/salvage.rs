@@ -15,8 +15,8 @@ use super::{
 };
 use crate::archive::Archive;
 use crate::options::ReadOptions;
+use crate::read::salvaging::{errors_in_file, salvage_context};
 use crate::reader::ArchiveReader;
-use crate::salvaging::{errors_in_file, salvage_context};
 
 /// The number of bytes at the start of a file that are enough to detect its format.
 const HEAD_BYTES: usize = 4096;
@@ -121,7 +121,7 @@ impl<F: NewFile> RepairJob<'_, F> {
     /// Adds the errors that only the checks of dumps and databases find. Returns whether there are any.
     pub(super) fn add_content_errors(&mut self) -> Result<bool, RepairError> {
         let options = self.request.options;
-        let errors = errors_in_file(self.archive(options), options, self.secrets)?.outcome.findings;
+        let errors = errors_in_file(self.archive(options), options, self.secrets)?.findings;
         let has_errors = !errors.is_empty();
         self.damage.retain(|finding| !errors.contains(finding));
         self.damage.extend(errors);

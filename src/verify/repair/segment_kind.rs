@@ -1,6 +1,6 @@
 //! Names the values of `Segment::kind` that a repair depends on.
 //!
-//! The field is a string in the released library, so these constants must match the strings that the walks of
+//! The field is a string in the library, so these constants must match the strings that the walks of
 //! `veritar_archive` report.
 
 pub(super) const MEMBER_HEADER: &str = "member header";

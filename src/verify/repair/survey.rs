@@ -21,8 +21,8 @@ use super::segment_kind::{
 use crate::archive::Archive;
 use crate::error::Error;
 use crate::options::ReadOptions;
+use crate::read::settle::ReadOutcome;
 use crate::reader::walk;
-use crate::settle::ReadOutcome;
 
 /// The findings for zeros or data between members, which may have replaced members.
 const POSSIBLE_LOSS: [&Code; 6] = [

@@ -10,7 +10,7 @@ use veritar_archive::{
 };
 use veritar_core::code::Severity;
 use veritar_core::{DATA_KEY_SUFFIX, KnownSecrets, Limits, SuffixRole, last_suffix_role, suffix_role};
-use veritar_envelope::{TrustPolicy, Unwrapped, open_layers};
+use veritar_envelope::{LayerOptions, Unwrapped, open_layers};
 use veritar_io::{ArchivePath, MemorySource};
 
 use crate::records::{self, par2_base};
@@ -144,7 +144,7 @@ fn ends_inside_rows(path: &ArchivePath, head: &[u8]) -> io::Result<bool> {
 fn kind_inside_layers(path: &ArchivePath, name: FileName<'_>, outer: ContentKind) -> io::Result<FileKind> {
     let if_undecodable = if outer == ContentKind::Layer { FileKind::Backup } else { FileKind::Other };
     let source = Box::new(MemorySource::new(path.read_up_to(WRAPPED_HEAD_BYTES)?));
-    let opened = open_layers(source, &Limits::default(), &TrustPolicy::default(), &mut KnownSecrets::default(), 1)?;
+    let opened = open_layers(source, &LayerOptions::within(&Limits::default()), &mut KnownSecrets::default())?;
     let Unwrapped::Readable(mut stack) = opened else { return Ok(if_undecodable) };
     let kind = classify(name, stack.layer.peek(HEAD_BYTES)?, ContentOrigin::Found);
     let role = role(kind, name);

@@ -4,7 +4,6 @@
 //! directory of PostgreSQL, is recognised by a rule set and verified as one backup. Its *parts* are the files and
 //! subdirectories that the rule set describes. A *named* path is one that the user gave on the command line.
 
-mod exclusions;
 mod kind;
 mod known_kinds;
 
@@ -22,7 +21,7 @@ use veritar_rule::{BackupDirectory, RuleSet, built_in_rules};
 use crate::records;
 use crate::split::SplitArchive;
 
-pub use exclusions::Exclusions;
+use crate::exclusions::Exclusions;
 use kind::{FileKind, OtherLayers, kind_by_name};
 pub use kind::{HOLD_SUFFIX, has_archive_suffix};
 pub(crate) use kind::{is_named_like_record, may_be_backup};

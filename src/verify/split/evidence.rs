@@ -16,9 +16,9 @@ use super::names::{PartName, Style};
 use crate::archive::Archive;
 use crate::digest::HashAlgorithms;
 use crate::options::{ReadOptions, VerifyOptions};
+use crate::read::verification::verify_without_advice;
 use crate::reader::walk;
 use crate::search::has_archive_suffix;
-use crate::verification::verify_without_advice;
 
 /// The length of the name at the start of a tar header.
 const TAR_NAME_BYTES: usize = 100;

@@ -16,7 +16,7 @@ impl SplitArchive {
         if let Some(name) = &self.unread_start {
             let message = "this file is a later part of a split archive, and lacks the members of the earlier parts";
             let fix = Some(format!("Give the first part, {}. veritar then reads all parts.", escaped(name.as_bytes())));
-            findings.push(Finding { fix, ..Finding::new(&code::VOLUME_PART_MISSING, Location::whole(), message) });
+            findings.push(Finding::new(&code::VOLUME_PART_MISSING, Location::whole(), message).with_optional_fix(fix));
         }
         if let Some(name) = &self.possible_start {
             let message = format!(

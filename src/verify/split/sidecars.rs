@@ -11,7 +11,7 @@ use veritar_io::ArchivePath;
 use super::{Part, SplitArchive};
 use crate::compare::Record;
 use crate::records::{self, FolderChecksums};
-use crate::sidecars::compare_file;
+use crate::sidecar::attach::compare_file;
 
 impl SplitArchive {
     /// Returns the path that the joined archive would have, unless an unrelated file has that path.

@@ -17,10 +17,10 @@ use super::Verifier;
 use super::contents::ContentNeed;
 use super::member::MemberStart;
 use super::queued::add_digests;
-use crate::census::CurrentFile;
 use crate::content::{GzipCheck, MAX_DECODED_GZIP_BYTES, MemberResult};
 use crate::digest::Digests;
 use crate::queue;
+use crate::verdict::census::CountedFile;
 
 /// The memory of a job and of its results, apart from what grows with the content.
 const JOB_BYTES: usize = 3 << 10;
@@ -55,7 +55,7 @@ struct GzipTask {
     check: GzipCheck,
     is_ordinary: bool,
     /// The census and the rules have moved on when the job ends, so the job keeps their view of its member.
-    file: CurrentFile,
+    file: CountedFile,
     claims: Claims,
     wants_paths: bool,
 }
@@ -156,9 +156,13 @@ impl Verifier<'_> {
                 } else {
                     self.content_check.check_whole(path, content, task.wants_paths)
                 };
-                let current = std::mem::replace(&mut self.verified.facts.census.current, task.file);
-                self.add_content_result(clipped_path(path), *offset, std::mem::take(&mut task.claims), result);
-                self.verified.facts.census.current = current;
+                self.add_content_result(
+                    clipped_path(path),
+                    *offset,
+                    &mut task.file,
+                    std::mem::take(&mut task.claims),
+                    result,
+                );
             }
         }
     }

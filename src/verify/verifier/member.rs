@@ -10,9 +10,9 @@ use super::Verifier;
 use super::contents::ContentNeed;
 use super::early_files::Pass;
 use super::queued::{ProbedMember, QueuedMember};
-use crate::census::CurrentFile;
 use crate::content::Head;
 use crate::duplicity::DELETED;
+use crate::verdict::census::CountedFile;
 
 /// The content that arrives together with the header of a member.
 #[derive(Default)]
@@ -285,7 +285,10 @@ impl Verifier<'_> {
             if let Some(log) = &mut self.sidecar_log {
                 log.has_changes |= result.evidence.iter().any(|evidence| matches!(evidence, Evidence::DatabasePart(_)));
             }
-            verified.facts.census.add_probed(path, result);
+            let census = &mut verified.facts.census;
+            let mut file = census.current;
+            census.add_probed(path, &mut file, result);
+            census.current = file;
             verified.purposes.hollow.add_probed(result);
             if let Some(file) = self.single_file {
                 verified.databases.add_probed(path, file, result);
@@ -297,7 +300,7 @@ impl Verifier<'_> {
     }
 
     /// Returns the census's view of the current file.
-    pub(super) fn current_file(&self) -> CurrentFile {
+    pub(super) fn current_file(&self) -> CountedFile {
         self.verified.facts.census.current
     }
 }

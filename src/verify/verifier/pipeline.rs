@@ -97,12 +97,12 @@ impl<'scope, 's> Pipeline<'scope, 's> {
 
     /// Passes every member on as it arrives, without jobs and plans. Tests compare the usual result with this one.
     pub(crate) fn stream_all_members(&mut self) {
-        self.verifier().evaluator.disable_plans();
+        self.flush().evaluator.disable_plans();
         self.is_streaming = true;
     }
 
-    /// Returns the verifier, once it has received everything so far.
-    pub(super) fn verifier(&mut self) -> MutexGuard<'_, Verifier<'s>> {
+    /// Waits until the verifier has received everything so far, and returns it.
+    pub(super) fn flush(&mut self) -> MutexGuard<'_, Verifier<'s>> {
         if let Current::Collected { .. } = self.current {
             self.batch.set_start(MemberStart { bytes: join(&mut self.pieces), ..MemberStart::default() });
             self.current = Current::Passed;
@@ -117,8 +117,8 @@ impl<'scope, 's> Pipeline<'scope, 's> {
         verifier
     }
 
-    pub(crate) fn finish(mut self) -> Result<Verified, Error> {
-        drop(self.verifier());
+    pub(crate) fn finish(mut self) -> Result<Box<Verified>, Error> {
+        drop(self.flush());
         if let Some(Merger { full_batches, thread, .. }) = self.merger {
             drop(full_batches);
             thread.join().unwrap_or_else(|panic| std::panic::resume_unwind(panic));
@@ -158,7 +158,7 @@ impl<'scope, 's> Pipeline<'scope, 's> {
         if self.merger.is_none() {
             // The system has refused the thread, or there is to be none.
             self.scope = None;
-            return drop(self.verifier());
+            return drop(self.flush());
         }
         self.check_extraction();
         let Some(merger) = &mut self.merger else { return };
@@ -218,12 +218,12 @@ impl Sink for Pipeline<'_, '_> {
     }
 
     fn volume_label(&mut self, label: &[u8]) {
-        self.verifier().volume_label(label);
+        self.flush().volume_label(label);
     }
 
     fn finding(&mut self, finding: &Finding) {
         if self.has_recorder {
-            self.verifier().finding(finding);
+            self.flush().finding(finding);
         }
     }
 
@@ -237,41 +237,41 @@ impl Sink for Pipeline<'_, '_> {
         let max_bytes = if entry.path.ends_with(b".gz") { MAX_SMALL_GZIP_BYTES } else { MAX_SMALL_BYTES };
         self.current = Current::Collected { bytes: 0, size: size.unwrap_or(0), is_small: size <= Some(max_bytes) };
         if is_after_end || entry.kind == EntryKind::Sparse || entry.size == UNKNOWN_SIZE || self.is_streaming {
-            drop(self.verifier());
+            drop(self.flush());
         }
         if size.is_none() && self.has_hashes && !is_after_end { MemberAction::Skip } else { MemberAction::Read }
     }
 
     fn data(&mut self, chunk: &Chunk) -> ControlFlow<()> {
         let Current::Collected { bytes, size, is_small } = &mut self.current else {
-            self.verifier().data(&chunk.bytes);
+            self.flush().data(&chunk.bytes);
             return ControlFlow::Continue(());
         };
         touch_pages(&chunk.bytes);
         self.pieces.push(chunk.bytes.clone());
         *bytes += to_u64(chunk.bytes.len());
         if *bytes > *size {
-            drop(self.verifier());
+            drop(self.flush());
         } else if !*is_small && *bytes >= to_u64(HEAD_BYTES) {
             let size = *size;
             self.end_collecting(size, false);
             self.current = Current::Passed;
-            drop(self.verifier());
+            drop(self.flush());
         }
         ControlFlow::Continue(())
     }
 
     fn hole(&mut self, bytes: u64) -> ControlFlow<()> {
-        self.verifier().hole(bytes);
+        self.flush().hole(bytes);
         ControlFlow::Continue(())
     }
 
     fn directory_listing(&mut self, bytes: &[u8]) {
-        self.verifier().directory_listing(bytes);
+        self.flush().directory_listing(bytes);
     }
 
     fn skip_hole(&mut self) -> bool {
-        self.verifier().skip_hole()
+        self.flush().skip_hole()
     }
 
     fn end(&mut self, is_complete: bool) -> ControlFlow<()> {
@@ -285,7 +285,7 @@ impl Sink for Pipeline<'_, '_> {
                 }
             }
             Current::Collected { .. } | Current::Passed => {
-                self.verifier().end(is_complete);
+                self.flush().end(is_complete);
                 self.current = Current::None;
             }
         }

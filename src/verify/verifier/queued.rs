@@ -10,7 +10,7 @@ use veritar_rule::ProbeRequest;
 use super::Verifier;
 use super::stated_digest::digest_fault;
 use crate::digest::{ArchiveDigests, ContentHasher, Digests, HashAlgorithms};
-use crate::members::MemberDigest;
+use crate::query::members::MemberDigest;
 use crate::queue::{ExtraDigest, HashedContent};
 
 /// This is more than fills the queue, and too little for the sum to overflow.

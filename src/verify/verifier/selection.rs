@@ -41,7 +41,7 @@ impl<'s> SelectionVerifier<'s> {
         if self.is_checked {
             self.verifier.entry(entry);
         } else {
-            let mut verifier = self.verifier.verifier();
+            let mut verifier = self.verifier.flush();
             verifier.verified.inventory.count(entry);
             if entry.kind != EntryKind::Directory {
                 verifier.evaluator.add_unselected_file();
@@ -72,7 +72,7 @@ impl<'s> SelectionVerifier<'s> {
         if std::mem::take(&mut self.is_checked) { self.verifier.end(is_complete) } else { ControlFlow::Continue(()) }
     }
 
-    pub(crate) fn finish(self) -> Result<Verified, Error> {
+    pub(crate) fn finish(self) -> Result<Box<Verified>, Error> {
         self.verifier.finish()
     }
 }

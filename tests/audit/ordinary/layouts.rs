@@ -93,14 +93,6 @@ fn similar_names_that_nothing_can_settle_get_a_warning_with_the_option() {
 }
 
 #[test]
-fn the_former_name_of_one_file_does_not_hide_its_series() {
-    let shell = three_nights_and("night shop-2030-01-04.tgz site-0{1,2,3}Dec2029.tgz");
-    let (exit, _, errors) = shell.run(&format!("{AUDIT} --ignore-series site-01Dec2029"));
-    assert_eq!((exit, &*errors), (1, ""));
-    assert_eq!(audit(&shell, "--ignore-series=site-0{1,2,3}Dec2029").0, 0);
-}
-
-#[test]
 fn only_a_series_without_any_archive_has_disappeared() {
     let shell = three_nights_and("night shop-2030-01-04.tgz wiki-2029-01-0{1,2}.tgz");
     shell.run("veritar audit $PWD/b --results r; rm b/shop-*-0[12].* b/wiki*");

@@ -372,6 +372,7 @@ fn receipts_have_all_fields_of_their_schema() {
         "paths",
         "plan_entry",
         "possible_chain",
+        "report_omitted",
         "run_findings",
         "scope",
     ]

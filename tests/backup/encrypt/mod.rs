@@ -14,7 +14,7 @@ use support::openpgp::{known, noise};
 use support::{by_tier, corpus, options, sampled, whole};
 use veritar_backup::{ArchiveEncoding, CertificateFile, Compression, EncryptError, Encryption, SeipdVersion};
 use veritar_core::{KnownSecrets, Limits, Secret};
-use veritar_envelope::{Integrity, LayerReport, TrustPolicy, Unwrapped, open_layers};
+use veritar_envelope::{Integrity, LayerOptions, LayerReport, Unwrapped, open_layers};
 use veritar_verify::{Archive, Verdict, verify};
 
 const PASSPHRASE: &str = "example-porcelain otter";
@@ -74,7 +74,7 @@ pub(super) fn encoded(encoding: &ArchiveEncoding, content: &[u8], size: usize) -
 /// The content, if it could be decoded, and the reports of all layers.
 pub(super) fn unwrapped(bytes: &[u8], secrets: &KnownSecrets) -> (Option<Vec<u8>>, Vec<LayerReport>) {
     let limits = Limits::default();
-    match open_layers(whole(bytes), &limits, &TrustPolicy::default(), &mut secrets.clone(), 1).unwrap() {
+    match open_layers(whole(bytes), &LayerOptions::within(&limits), &mut secrets.clone()).unwrap() {
         Unwrapped::Unreadable(reports) => (None, reports),
         Unwrapped::Readable(mut stack) => {
             let mut decoded = Vec::new();

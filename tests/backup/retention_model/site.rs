@@ -219,7 +219,9 @@ impl Site {
         if archive.dump != Dump::Absent && !is_hidden {
             databases.push(json!({ "member": "shop.sql", "kind": "mysql", "empty": archive.dump == Dump::Empty }));
         }
-        let record = serde_json::from_value(json!({ "findings": findings, "databases": databases })).unwrap();
+        let record =
+            veritar_history::load(json!({ "findings": findings, "databases": databases }).to_string().as_bytes())
+                .unwrap();
         Report::new(Overall::Pass, vec![record])
     }
 

@@ -8,10 +8,10 @@ use serde::de::DeserializeOwned;
 use serde_json::{Value, json};
 use support::shell::Shell;
 use support::{program, root};
-use veritar_history::Census;
 use veritar_history::document::{
     Acceptance, ArchiveDecisions, ArchiveRecord, RECEIPT_SUFFIX, Receipt, Report, SeriesDecisions,
 };
+use veritar_history::{Census, Stored, load};
 
 /// The fields of receipts that only served to guess whether a backup was an increment. No guess permits a deletion.
 const GUESSES: [&str; 4] = [".paths.newest_archive", ".paths.previous_backup", ".paths.undated", ".last_complete"];
@@ -20,6 +20,19 @@ const GUESSES: [&str; 4] = [".paths.newest_archive", ".paths.previous_backup", "
 fn assert_is_kept<T: DeserializeOwned + Serialize>(stored: &Value, path: &str) {
     let read: T = serde_json::from_value(stored.clone()).unwrap_or_else(|error| panic!("{path}: {error}"));
     assert_is_part(stored, &json!(read), path);
+}
+
+/// Like [`assert_is_kept`], for a document that is migrated. The values that move are moved in `stored` too.
+fn assert_is_migrated<T: Stored + Serialize>(stored: &Value, path: &str) {
+    let read: T = load(stored.to_string().as_bytes()).unwrap_or_else(|error| panic!("{path}: {error}"));
+    let mut expected = stored.clone();
+    if let Some(baseline) = expected.get_mut("baseline").and_then(Value::as_object_mut) {
+        for moved in ["periods", "objects"].map(|name| baseline.remove(name)).into_iter().flatten() {
+            baseline["items"].as_object_mut().unwrap().extend(moved.as_object().unwrap().clone());
+        }
+    }
+    assert_is_part(&expected, &json!(read), path);
+    assert_eq!(json!(load::<T>(json!(read).to_string().as_bytes()).unwrap()), json!(read), "{path} is migrated twice");
 }
 
 fn assert_is_part(old: &Value, new: &Value, place: &str) {
@@ -59,7 +72,7 @@ fn every_stored_field_is_read() {
     for path in paths.lines() {
         let stored: Value = serde_json::from_slice(&shell.read(path)).unwrap();
         let kind = if path.ends_with(RECEIPT_SUFFIX) {
-            assert_is_kept::<Receipt>(&stored, path);
+            assert_is_migrated::<Receipt>(&stored, path);
             "receipts"
         } else if path.ends_with(SeriesDecisions::FILE) {
             assert_is_kept::<SeriesDecisions>(&stored, path);
@@ -71,7 +84,7 @@ fn every_stored_field_is_read() {
             assert_is_kept::<ArchiveDecisions>(&stored, path);
             "decisions on archives"
         } else if path.ends_with(".census") {
-            assert_is_kept::<Census>(&stored, path);
+            assert_is_migrated::<Census>(&stored, path);
             "censuses"
         } else if path.ends_with("/report.json") {
             assert_is_kept::<Report<Vec<ArchiveRecord>>>(&stored, path);
@@ -80,7 +93,7 @@ fn every_stored_field_is_read() {
             assert_is_kept::<Vec<ArchiveRecord>>(&stored["archives"], path);
             "audits"
         } else {
-            assert_is_kept::<ArchiveRecord>(&stored["archive"], path);
+            assert_is_migrated::<ArchiveRecord>(&stored["archive"], path);
             "results"
         };
         *counts.entry(kind).or_default() += 1;

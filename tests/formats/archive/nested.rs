@@ -12,16 +12,14 @@ use veritar_testkit::mangled::random;
 use veritar_testkit::products::{self, databases, pack};
 use veritar_testkit::tarball::Tarball;
 use veritar_testkit::{encrypt, gzip};
-use veritar_verify::{Archive, Digests, Outcome, Request, Verdict, verify, verify_inside};
+use veritar_verify::{Archive, Digests, Outcome, Verdict, verify};
 
 fn verify_members(source: Box<dyn Source>, members: &[&str], threads: usize) -> Vec<Outcome> {
     let members: Vec<Vec<u8>> = members.iter().map(|member| member.as_bytes().to_vec()).collect();
     let archive = Archive::from_source("outer", source);
-    verify_inside(archive, Request::default(), &members, &options(threads), &mut secrets())
+    verify(members.into_iter().fold(archive, Archive::at_member), &options(threads), &mut secrets())
         .unwrap()
-        .into_iter()
-        .map(veritar_verify::Verification::into_outcome)
-        .collect()
+        .into_levels()
 }
 
 /// A tar with `bytes` as its member `backup`, a small member before it, and one larger than any queue after it.

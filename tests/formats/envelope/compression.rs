@@ -10,14 +10,14 @@ use support::shell::Shell;
 use support::{by_tier, corpora, corpus, pieces, program, sampled, secrets, whole};
 use veritar_core::Limits;
 use veritar_core::code::{self, Severity};
-use veritar_envelope::{Integrity, LayerReport, TrustPolicy, Unwrapped, open_layers};
+use veritar_envelope::{Integrity, LayerOptions, LayerReport, Unwrapped, open_layers};
 use veritar_io::Source;
 use veritar_testkit::products::{self, pack};
 use veritar_verify::{Outcome, Verdict};
 
 /// The content inside all layers, and their reports.
 fn read_layers(source: Box<dyn Source>, threads: usize, limits: &Limits) -> (Vec<u8>, Vec<LayerReport>) {
-    match open_layers(source, limits, &TrustPolicy::default(), &mut secrets(), threads).unwrap() {
+    match open_layers(source, &LayerOptions { threads, ..LayerOptions::within(limits) }, &mut secrets()).unwrap() {
         Unwrapped::Unreadable(reports) => (Vec::new(), reports),
         Unwrapped::Readable(mut stack) => {
             let mut content = Vec::new();

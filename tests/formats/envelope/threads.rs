@@ -11,7 +11,7 @@ use support::launch::tool;
 use support::{by_tier, corpora, corpus, is_nightly, pieces, program, sampled, secrets, whole};
 use veritar_archive::{MemberAction, Sink, WalkOptions, walk_tar};
 use veritar_core::{Depth, Entry, Limits, code};
-use veritar_envelope::{Integrity, LayerReport, TrustPolicy, Unwrapped, open_layers};
+use veritar_envelope::{Integrity, LayerOptions, LayerReport, Unwrapped, open_layers};
 use veritar_io::{Chunk, MemorySource, Source};
 use veritar_testkit::openpgp_encrypted::{AeadFormat, AeadMessage, literal};
 use veritar_testkit::raft::varint;
@@ -20,7 +20,7 @@ use veritar_verify::{ArchiveHasher, HashAlgorithms, hash_source};
 
 /// The decoded bytes and the reports of all layers.
 fn unwrap(source: Box<dyn Source>, threads: usize, limits: &Limits) -> (Vec<u8>, Vec<LayerReport>) {
-    match open_layers(source, limits, &TrustPolicy::default(), &mut secrets(), threads).unwrap() {
+    match open_layers(source, &LayerOptions { threads, ..LayerOptions::within(limits) }, &mut secrets()).unwrap() {
         Unwrapped::Unreadable(reports) => (Vec::new(), reports),
         Unwrapped::Readable(mut stack) => {
             let mut output = Vec::new();

@@ -249,6 +249,7 @@ fn salvage_work(file: &[u8]) -> u64 {
 
     let limits = Limits::default().adjusted(|limits| limits.salvage_work_bytes = WORK_BYTES);
     let mut context = SalvageContext {
+        openssl_enc: None,
         effort: Effort::new(file.len(), &limits),
         limits: limits.clone(),
         trust: &TrustPolicy::default(),

@@ -120,7 +120,8 @@ fn outcome_is_independent_of_chunk_sizes_and_threads(part: usize) {
             let mut from_file = verify_file(&path, threads);
             from_file.source.clone_from(&name);
             from_file.modified = None;
-            // Only a file has a name whose suffix can be wrong.
+            // Only a file has a name, whose suffix can be wrong or can suggest that it is no backup.
+            from_file.facts.other_file = expected.facts.other_file;
             from_file.findings.retain(|finding| finding.code != &code::WRAPPER_SUFFIX);
             assert_eq!(from_file, expected, "{name} as a file on {threads} threads");
         }

@@ -20,7 +20,7 @@ use veritar_testkit::damage::{self, Damaged, Marks};
 use veritar_testkit::openpgp::{Chunks, Message};
 use veritar_testkit::products::{mke, pack};
 use veritar_testkit::{gzip, passphrase};
-use veritar_verify::{Archive, Outcome, Request, Verdict, verify_inside};
+use veritar_verify::{Archive, Outcome, Verdict, verify};
 
 /// The identity that opens the backup which age has encrypted.
 pub(super) const IDENTITY_FILE: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/tests/data/parts/age/identity");
@@ -742,8 +742,7 @@ fn inside_reports_damage_in_an_inner_archive() {
     let inside = |bytes: &[u8]| {
         let archive = Archive::from_source("backup", whole(bytes));
         let outcomes =
-            verify_inside(archive, Request::default(), std::slice::from_ref(&name), &options(1), &mut secrets())
-                .unwrap();
+            verify(archive.at_member(name.clone()), &options(1), &mut secrets()).map(Outcome::into_levels).unwrap();
         codes(outcomes.last().unwrap()).into_iter().filter(|code| code.starts_with("gzip/")).collect::<Vec<_>>()
     };
     let whole = damage::whole(&members);

@@ -24,7 +24,9 @@ fn without_digests(threads: usize) -> VerifyOptions {
 pub(super) fn verify_both_ways(path: &Path, secrets: &mut KnownSecrets) -> Outcome {
     let hashed = verify(path, &options(1), secrets).unwrap();
     let unhashed = verify(path, &without_digests(2), secrets).unwrap();
-    assert_eq!(unhashed, Outcome { content: None, ..hashed.clone() }, "{}", path.display());
+    let mut expected = hashed.clone();
+    expected.content = None;
+    assert_eq!(unhashed, expected, "{}", path.display());
     if support::by_tier(false, true) {
         assert_eq!(verify(path, &options(8), secrets).unwrap(), hashed, "{}", path.display());
     }

@@ -12,7 +12,7 @@ use veritar_io::{Chunk, MemorySource, Source};
 use veritar_report::{ArchiveReport, report_document, write_json, write_text};
 use veritar_rule::{RuleSelection, find_built_in};
 use veritar_testkit::tarball::{Header, Tarball, octal};
-use veritar_verify::{Archive, Digests, HashAlgorithms, Outcome, Verdict, VerifyOptions, verify};
+use veritar_verify::{Archive, HashAlgorithms, Outcome, Verdict, VerifyOptions, verify};
 
 fn corpus_bytes(name: &str) -> Vec<u8> {
     std::fs::read(corpus().join(name)).unwrap()
@@ -114,9 +114,11 @@ fn limited_findings_do_not_change_the_verdict() {
 
 /// The JSON and text reports, without the name and digests of the file.
 fn rendered(outcome: Outcome) -> String {
-    let results = [ArchiveReport::Outcome(Box::new(
-        Outcome { source: String::new(), digests: Digests::default(), ..outcome }.into(),
-    ))];
+    let results = [ArchiveReport::Outcome(Box::new({
+        let mut outcome = outcome;
+        (outcome.source, outcome.digests) = Default::default();
+        outcome
+    }))];
     let mut json = Vec::new();
     write_json(&mut json, &report_document(&results)).unwrap();
     let mut text = Vec::new();

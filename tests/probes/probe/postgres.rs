@@ -361,7 +361,7 @@ fn useless_dumps_are_pointed_out() {
             // For a dump among other files, the report only records that it is empty, for retention to compare.
             if format != "directory" {
                 server.shell("tar cf outer.tar dump");
-                let databases = server.verify_with_facts("outer.tar").contents.databases;
+                let databases = server.verify("outer.tar").databases;
                 let recorded: Vec<bool> = databases.iter().map(|database| database.is_empty).collect();
                 assert_eq!(recorded, [is_empty], "{format} {options}");
             }

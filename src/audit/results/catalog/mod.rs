@@ -22,8 +22,8 @@ use veritar_io::store::Readers;
 use veritar_io::{ArchivePath, map_in_parallel};
 use veritar_report::ShownArchive;
 use veritar_verify::{
-    Error, FolderChecksums, LIST_FORMAT, ListTarget, ListedFile, PendingList, ReadOptions, Record, StoreKey,
-    StoredList, Verification, VerifyOptions,
+    Error, FolderChecksums, LIST_FORMAT, ListTarget, ListedFile, Outcome, PendingList, ReadOptions, Record, StoreKey,
+    StoredList, VerifyOptions,
 };
 
 use super::storage::{FirstError, ResultStorage};
@@ -218,10 +218,9 @@ impl CatalogEntry {
     }
 
     /// Stores the overview of an intact archive, which was read with [`Self::target`].
-    pub fn store_overview(&self, settings: &OverviewSettings, verification: &Verification) {
+    pub fn store_overview(&self, settings: &OverviewSettings, verification: &Outcome) {
         // The overview of encrypted members depends on further secrets, which would not protect it.
-        let json =
-            if verification.contents.has_encrypted_members { None } else { ShownArchive::to_stored(verification) };
+        let json = if verification.has_encrypted_members { None } else { ShownArchive::to_stored(verification) };
         let Some(json) = json else { return self.remove(OVERVIEW_SUFFIX) };
         let Some(mut file) = self.create(OVERVIEW_SUFFIX, &settings.0) else { return };
         if file.write_all(&json).is_ok() {

@@ -22,10 +22,12 @@ use super::plan_errors::{PlanTable, invalid_keys};
 use super::shared_series::{PlanEntry, find_shared_series};
 use super::{PreparedBackup, show};
 use crate::cli::args::config::{ACCEPT_LOSS, Config, SHARED_LOSS, TypedArgs};
+use crate::cli::args::typing_errors::synonym_in;
 use crate::cli::args::{Global, ReportFormat, files};
 use crate::cli::terminal::exit::{CliError, Exit};
 use crate::cli::terminal::output;
 use crate::cli::terminal::signals::Signals;
+use clap::CommandFactory as _;
 
 /// The tables of a plan, in the order of their backups.
 const TABLES: &[&str] = &["swarm", "ucp", "ucp-api", "dtr", "msr", "images", "command", "files"];
@@ -367,7 +369,8 @@ fn parse_keys(args: &AllArgs, table: &str, keys: &Table, config: &Config) -> Res
             words.push(flag.into());
         }
     }
-    let typed = TypedArgs::<PlannedCommand>::parse(words).map_err(|error| invalid_keys(&error))?;
+    let typed = TypedArgs::<PlannedCommand>::parse(words.clone())
+        .map_err(|error| invalid_keys(&error, synonym_in(&error, &words, &PlannedCommand::command())))?;
     Ok(config.complete(typed)?.backup)
 }
 

@@ -5,6 +5,7 @@ use std::path::PathBuf;
 use clap::builder::{OsStringValueParser, TypedValueParser as _};
 use clap::{Args as ClapArgs, Subcommand, ValueEnum};
 use veritar_backup::Target;
+use veritar_core::known::Producer;
 use veritar_core::parse_duration;
 use veritar_io::{ObjectLock, ObjectLockMode};
 use veritar_verify::Percent;
@@ -130,7 +131,7 @@ pub(super) struct CommonArgs {
     /// By default, the name consists of the product, version, host and time. If you choose the name, use a different
     /// one for every run, because veritar never overwrites an archive. To group the archives of all runs into one
     /// series, use --series.
-    #[arg(long = "archive-name", alias = "name", value_name = "NAME")]
+    #[arg(long = "archive-name", value_name = "NAME")]
     #[arg(hide_short_help = true)]
     pub(super) name: Option<String>,
     /// Compress the archive: none, gzip or zstd
@@ -269,12 +270,12 @@ impl ProductCommand {
     /// Returns the name of the product, as receipts spell it.
     pub(super) fn product_name(&self) -> &'static str {
         match self {
-            Self::Swarm(_) => "swarm",
-            Self::Ucp(_) | Self::UcpApi(_) => "ucp",
-            Self::Dtr(_) => "dtr",
-            Self::Msr(_) => "msr",
-            Self::Images(_) => "images",
-            Self::Command(_) | Self::Files(_) => "command",
+            Self::Swarm(_) => Producer::Swarm.as_str(),
+            Self::Ucp(_) | Self::UcpApi(_) => Producer::Ucp.as_str(),
+            Self::Dtr(_) => Producer::Dtr.as_str(),
+            Self::Msr(_) => Producer::Msr.as_str(),
+            Self::Images(_) => Producer::Images.as_str(),
+            Self::Command(_) | Self::Files(_) => Producer::Command.as_str(),
         }
     }
 

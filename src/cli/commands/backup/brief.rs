@@ -11,7 +11,7 @@ use veritar_report::{
     ArchiveReport, TextOutput, TextWriter, row_label, styled_verdict, write_problems, write_row, write_text,
 };
 use veritar_rule::ARCHIVE_ONLY;
-use veritar_verify::{Verdict, Verification};
+use veritar_verify::{Outcome, Verdict};
 
 use super::show::{failed_file_label, is_among_problems, is_receipt, overall, problems_of_published, summary};
 
@@ -52,7 +52,7 @@ fn write_success(out: &mut dyn TextWriter, result: &BackupResult, published: &Pu
     write_deleted(out, result)
 }
 
-fn describe_checks(outcome: &Verification, receipt: &Receipt) -> String {
+fn describe_checks(outcome: &Outcome, receipt: &Receipt) -> String {
     let mut rule_sets: Vec<&str> =
         outcome.rules.iter().map(|rules| rules.id.as_str()).filter(|id| *id != ARCHIVE_ONLY).collect();
     rule_sets.dedup();

@@ -105,7 +105,7 @@ impl CommandArgs {
     pub(super) fn name(option: Arg) -> Arg {
         let help = "Name of the data, such as shop";
         let details = "The archives and their series get this name, as in shop-HOST-TIME.tar.gpg.";
-        let option = option.long("name").alias(None).required(true).hide_short_help(false);
+        let option = option.long("name").required(true).hide_short_help(false);
         option.help(help).long_help(format!("{help}\n\n{details}"))
     }
 

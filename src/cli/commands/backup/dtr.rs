@@ -57,7 +57,7 @@ pub(super) struct DtrArgs {
     ///
     /// The ID has 12 hexadecimal digits. The default is the running replica. Use the same replica for all backups.
     /// veritar warns if the previous backup came from a different one.
-    #[arg(long, value_name = "ID", alias = "existing-replica-id")]
+    #[arg(long, value_name = "ID", visible_alias = "existing-replica-id")]
     replica: Option<String>,
     /// URL of UCP, such as `https://ucp.example`
     #[arg(long, value_name = "URL")]
@@ -91,7 +91,7 @@ pub(super) struct DtrArgs {
     /// Fail if DTR prints nothing for this long
     ///
     /// Give a duration such as 90s, 10m or 2h. A number without a unit means seconds.
-    #[arg(long, alias = "patience", value_name = "DURATION", default_value = "600", value_parser = values::seconds(1..=86400))]
+    #[arg(long, value_name = "DURATION", default_value = "600", value_parser = values::seconds(1..=86400))]
     #[arg(hide_short_help = true)]
     stall_timeout: u32,
     #[command(flatten)]

@@ -64,7 +64,7 @@ impl FilesArgs {
     pub(super) fn name(option: Arg) -> Arg {
         let help = "Name of the archives [default: that of the first path]";
         let details = "Backups with the same name form a series. Without a name, those of the same paths do.";
-        option.long("name").alias(None).hide_short_help(false).help(help).long_help(format!("{help}\n\n{details}"))
+        option.long("name").hide_short_help(false).help(help).long_help(format!("{help}\n\n{details}"))
     }
 
     pub(super) fn product(&self) -> Result<FilesBackup, CliError> {

@@ -33,6 +33,7 @@ use veritar_backup::{
     CommandProgress, Compression, Encryption, OnFailure, Product, ProgressHandler, SeipdVersion, back_up,
     command_series, preview, receipt_of_refusal, rules_for, write_refusal_report,
 };
+use veritar_core::known::Producer;
 use veritar_core::{KnownSecrets, Opening, Secret, SecretProvider as _, escaped_message, escaped_path};
 use veritar_history::document::Overall;
 use veritar_io::ArchivePath;
@@ -354,7 +355,9 @@ fn backup_options(common: &CommonArgs, product: &str, secrets: &BackupSecrets) -
     let mut verify = options::check_options(&common.checks, &common.effort, rule_sets)?;
     // The digests of the image layers already prove that they were copied intact, so a backup does not unpack them.
     // `veritar verify` does, which takes several times as long.
-    if product == "images" && !common.effort.limit.iter().any(|limit| limit.starts_with("layer-bytes=")) {
+    if product == Producer::Images.as_str()
+        && !common.effort.limit.iter().any(|limit| limit.starts_with("layer-bytes="))
+    {
         verify.read.limits.layer_bytes = 0;
     }
 

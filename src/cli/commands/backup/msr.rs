@@ -57,7 +57,7 @@ pub(super) struct MsrArgs {
     /// Fail if MSR prints nothing for this long
     ///
     /// Give a duration such as 90s, 10m or 2h. A number without a unit means seconds.
-    #[arg(long, alias = "patience", value_name = "DURATION", default_value = "600", value_parser = values::seconds(1..=86400))]
+    #[arg(long, value_name = "DURATION", default_value = "600", value_parser = values::seconds(1..=86400))]
     #[arg(hide_short_help = true)]
     stall_timeout: u32,
     #[command(flatten)]

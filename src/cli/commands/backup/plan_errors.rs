@@ -50,9 +50,10 @@ impl PlanTable<'_> {
     }
 }
 
-/// Describes why the keys of a table are no valid options.
-pub(super) fn invalid_keys(error: &clap::Error) -> CliError {
-    let detail = match (error.get(ContextKind::SuggestedArg), error.get(ContextKind::InvalidArg)) {
+/// Describes why the keys of a table are no valid options. `synonym` is the key that an unknown one suggests.
+pub(super) fn invalid_keys(error: &clap::Error, synonym: Option<&str>) -> CliError {
+    let synonym = synonym.map(|key| ContextValue::String(key.to_owned()));
+    let detail = match (synonym.as_ref().or(error.get(ContextKind::SuggestedArg)), error.get(ContextKind::InvalidArg)) {
         (Some(ContextValue::String(option)), _) => format!("; did you mean `{}`?", option.trim_start_matches('-')),
         (_, Some(ContextValue::Strings(missing))) => format!(" {}", missing.join(", ")),
         _ => String::new(),

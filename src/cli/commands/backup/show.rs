@@ -194,7 +194,7 @@ pub(super) fn is_among_problems(result: &BackupResult, warning: &str) -> bool {
 
 /// Like [`reason`], but without anything that a program has written, which may be secret.
 pub(super) fn public_reason(result: &BackupResult) -> String {
-    let mut reason = match (result.errors.first(), result.outcome.as_deref().and_then(deciding_finding)) {
+    let mut reason = match (result.errors.first(), result.outcome.as_ref().and_then(deciding_finding)) {
         (Some(BackupError::Command(error)), _) => format!("`{}` {}", error.command, error.cause),
         // Except for those about names and counts, a finding can quote the data.
         (None, Some(finding)) if result.published.is_none() && Area::of(finding.code) != Area::Rule => {
@@ -230,7 +230,7 @@ pub(super) fn reason(result: &BackupResult) -> String {
     if let Some(problem) = problems_of_published(result).next() {
         return problem;
     }
-    let worst = result.outcome.as_deref().and_then(deciding_finding);
+    let worst = result.outcome.as_ref().and_then(deciding_finding);
     format!("verification did not pass{}", worst.map(|finding| format!(": {}", finding.message)).unwrap_or_default())
 }
 

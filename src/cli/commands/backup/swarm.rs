@@ -52,7 +52,7 @@ pub(super) struct SwarmArgs {
     /// The limit applies to the Docker client, to --stop-command and to --start-command. veritar also waits at most
     /// this long for the engine to answer after its restart. Give a duration such as 90s, 10m or 2h. A number without a
     /// unit means seconds.
-    #[arg(long, alias = "patience", value_name = "DURATION", default_value = "120", value_parser = values::seconds(1..=86400))]
+    #[arg(long, value_name = "DURATION", default_value = "120", value_parser = values::seconds(1..=86400))]
     #[arg(hide_short_help = true)]
     stall_timeout: u32,
     /// Longest engine downtime

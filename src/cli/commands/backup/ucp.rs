@@ -62,7 +62,7 @@ pub(super) struct UcpArgs {
     /// By default, UCP writes the backup to standard output. With this option, UCP writes a file, which veritar reads
     /// and then deletes. The directory must be on the manager, and writable by nobody:nogroup. This option requires UCP
     /// 3.2 or later.
-    #[arg(long, alias = "via-folder", value_name = "DIRECTORY")]
+    #[arg(long, value_name = "DIRECTORY")]
     #[arg(hide_short_help = true)]
     via_directory: Option<PathBuf>,
     /// Have UCP encrypt the archive with the passphrase
@@ -73,7 +73,7 @@ pub(super) struct UcpArgs {
     /// Fail if UCP prints nothing for this long
     ///
     /// Give a duration such as 90s, 10m or 2h. A number without a unit means seconds.
-    #[arg(long, alias = "patience", value_name = "DURATION", default_value = "600", value_parser = values::seconds(1..=86400))]
+    #[arg(long, value_name = "DURATION", default_value = "600", value_parser = values::seconds(1..=86400))]
     #[arg(hide_short_help = true)]
     stall_timeout: u32,
     #[command(flatten)]

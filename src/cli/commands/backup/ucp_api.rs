@@ -86,7 +86,7 @@ pub(super) struct UcpApiArgs {
     ///
     /// By default, veritar fails immediately. Give a duration such as 90s, 10m or 2h. A number without a unit means
     /// seconds.
-    #[arg(long = "wait-for-backup", alias = "wait", value_name = "DURATION")]
+    #[arg(long = "wait-for-backup", value_name = "DURATION")]
     #[arg(value_parser = values::seconds(1..=604_800))]
     #[arg(hide_short_help = true)]
     wait: Option<u32>,
@@ -99,7 +99,7 @@ pub(super) struct UcpApiArgs {
     /// How long to retry if UCP stops responding
     ///
     /// Give a duration such as 90s, 10m or 2h. A number without a unit means seconds.
-    #[arg(long, alias = "patience", value_name = "DURATION", default_value = "300", value_parser = values::seconds(1..=86400))]
+    #[arg(long, value_name = "DURATION", default_value = "300", value_parser = values::seconds(1..=86400))]
     #[arg(hide_short_help = true)]
     stall_timeout: u32,
     /// Only list the backups that UCP knows

@@ -6,6 +6,7 @@ use std::path::Path;
 use std::sync::Arc;
 
 use jiff::Timestamp;
+use veritar_audit::BatchProgress;
 use veritar_core::{base_name, escaped, escaped_path, shell_quoted};
 use veritar_history::document::Receipt;
 use veritar_history::{TimeSource, date_in};
@@ -21,7 +22,7 @@ use super::{Diff, Side, SideContent, SideReader, ignored};
 use crate::cli::args::{ReportFormat, options};
 use crate::cli::terminal::exit::{CliError, Exit};
 use crate::cli::terminal::output;
-use crate::cli::terminal::progress::{Bar, BatchProgress};
+use crate::cli::terminal::progress::Bar;
 
 /// The path that leads to the archive if standard input is redirected from a file.
 const STANDARD_INPUT: &str = "/dev/stdin";

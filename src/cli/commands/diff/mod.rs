@@ -14,6 +14,7 @@ use std::rc::Rc;
 use std::sync::Arc;
 
 use clap::{Args as ClapArgs, ValueEnum, ValueHint};
+use veritar_audit::BatchProgress;
 use veritar_audit::CatalogEntry;
 use veritar_core::{ArchiveCondition, Entry};
 use veritar_history::SharedDirectory;
@@ -35,7 +36,7 @@ use crate::cli::read::member_source::{MemberSource, SavedListing, SourceKind, wa
 use crate::cli::read::stored::Stored;
 use crate::cli::terminal::exit::{CliError, Exit};
 use crate::cli::terminal::output;
-use crate::cli::terminal::progress::{Bar, BatchProgress};
+use crate::cli::terminal::progress::Bar;
 
 /// A comparison cannot omit the digest of a sparse disk image, so it hashes more holes than a verification.
 const COMPARED_HOLE_BYTES: u64 = 1 << 40;
@@ -70,7 +71,7 @@ pub(crate) struct Diff {
     /// Do not compare these properties
     ///
     /// Separate several properties with commas. If you ignore `content`, veritar computes no digests.
-    #[arg(long = "ignore-property", alias = "ignore", value_name = "PROPERTIES", value_delimiter = ',')]
+    #[arg(long = "ignore-property", value_name = "PROPERTIES", value_delimiter = ',')]
     pub(crate) ignore: Vec<IgnoredProperty>,
     /// Ignore modes, owners, times and attributes
     ///

@@ -21,9 +21,9 @@ pub(super) fn write(out: &mut dyn Write, args: &ExtractArgs, finished: &Finished
 fn report(args: &ExtractArgs, finished: &Finished) -> ExtractionReport {
     // The layers of a temporary archive with salvaged members would say nothing about the damaged one.
     let original = if finished.new_archive().is_none() { finished.extraction.as_ref() } else { None };
-    let outcomes = original.into_iter().flat_map(|extraction| extraction.verifications());
+    let outcomes = original.into_iter().flat_map(|extraction| extraction.outcomes());
     let records: Vec<_> =
-        outcomes.map(|outcome| archive_record(&ArchiveReport::Outcome(Box::new(outcome)), None)).collect();
+        outcomes.map(|outcome| archive_record(&ArchiveReport::Outcome(Box::new(outcome.clone())), None)).collect();
     let has_salvaged = finished.repair.is_some() || !finished.damage.is_empty();
 
     ExtractionReport {

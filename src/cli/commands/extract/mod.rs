@@ -14,6 +14,7 @@ use std::sync::Arc;
 
 use clap::{Args, ValueEnum, ValueHint};
 use veritar_archive::{OwnerSource, Staging};
+use veritar_audit::BatchProgress;
 use veritar_core::code::Severity;
 use veritar_core::{PrintedCommand, escaped_message, escaped_path};
 use veritar_io::ArchivePath;
@@ -33,7 +34,7 @@ use crate::cli::read::charset;
 use crate::cli::read::member_names::MemberNames;
 use crate::cli::terminal::exit::{CliError, Exit};
 use crate::cli::terminal::output;
-use crate::cli::terminal::progress::{Bar, BatchProgress};
+use crate::cli::terminal::progress::Bar;
 use crate::cli::terminal::signals::Signals;
 use result::Finished;
 
@@ -71,7 +72,7 @@ pub(crate) struct ExtractArgs {
     #[arg(value_name = "PATH")]
     paths: Vec<OsString>,
     /// Target directory, which must be new or empty
-    #[arg(long, value_name = "DIRECTORY", value_hint = ValueHint::DirPath, short_alias = 'C')]
+    #[arg(long, value_name = "DIRECTORY", value_hint = ValueHint::DirPath, visible_short_alias = 'C')]
     to: PathBuf,
     /// Extract only matching members (repeatable)
     ///

@@ -69,13 +69,13 @@ fn write_extracted(
         add_repair(&mut text, args, finished, repair);
     }
     if finished.new_archive().is_none() {
-        let mut checks: Vec<String> = extraction.verifications().flat_map(|verified| checks_made(&verified)).collect();
+        let mut checks: Vec<String> = extraction.outcomes().flat_map(checks_made).collect();
         // Several volumes can be listed in one checksum file.
         checks.dedup();
         if !checks.is_empty() {
             text.row("checked", checks.join(", "));
         }
-        let mut gaps = extraction.verifications().map(|verified| missing_checksums(&verified));
+        let mut gaps = extraction.outcomes().map(missing_checksums);
         if let Some(Some(gap)) = gaps.next()
             && gaps.all(|gap| gap.is_some())
         {
@@ -149,9 +149,9 @@ fn add_repair(text: &mut TextReport, args: &ExtractArgs, finished: &Finished, re
 }
 
 fn write_not_extracted(out: &mut dyn TextWriter, attempt: &Attempt<'_>, extraction: &Extraction) -> io::Result<()> {
-    let innermost = extraction.innermost();
+    let innermost = &extraction.outcome;
     if attempt.args.verbose {
-        write_text(out, &[ArchiveReport::Outcome(Box::new(innermost))], true)?;
+        write_text(out, &[ArchiveReport::Outcome(Box::new(innermost.clone()))], true)?;
     } else {
         write_problems(out, &innermost)?;
     }

@@ -6,6 +6,7 @@ use std::ops::ControlFlow;
 use std::sync::Arc;
 
 use veritar_audit::CatalogEntry;
+use veritar_core::SharedSecrets;
 use veritar_core::{
     ArchiveCondition, Charset, CharsetGuesser, Entry, EntryKind, KnownSecrets, inner_archive_splits, known_size,
     normalized,
@@ -20,7 +21,6 @@ use veritar_verify::{
 
 use super::suggestion::{Suggestion, WiderPatterns};
 use crate::cli::args::CharsetArgs;
-use crate::cli::args::secrets::SharedSecrets;
 use crate::cli::read::inspect::{self, Unreported};
 use crate::cli::read::member_source::{MemberSource, SavedListing, SourceKind};
 use crate::cli::read::stored::Stored;
@@ -41,7 +41,7 @@ pub(super) struct MemberSearch {
     pub(super) names: CharsetArgs,
     pub(super) inside: Vec<Vec<u8>>,
     pub(super) options: ReadOptions,
-    pub(super) secrets: SharedSecrets,
+    pub(super) secrets: SharedSecrets<'static>,
     pub(super) stored: Arc<Stored>,
 }
 

@@ -15,6 +15,8 @@ use std::time::{Duration, Instant};
 
 use clap::builder::TypedValueParser as _;
 use clap::{Args as ClapArgs, ValueEnum, ValueHint};
+use veritar_audit::for_each_archive;
+use veritar_core::SharedSecrets;
 use veritar_core::{ArchiveCondition, counted_as, escaped_message, escaped_short};
 use veritar_io::ArchivePath;
 use veritar_report::{FoundMember, TextWriter as _, listed_name, write_found, write_found_document, write_found_lines};
@@ -24,9 +26,9 @@ use veritar_verify::{
 
 use crate::cli::args::archive_path::path_parser;
 use crate::cli::args::results::ResultsArgs;
-use crate::cli::args::secrets::{Secrets, SharedSecrets};
+use crate::cli::args::secrets::Secrets;
 use crate::cli::args::{AcceptArgs, CharsetArgs, ReadArgs, SearchArgs, options};
-use crate::cli::read::batch::for_each_archive;
+use crate::cli::read::batch::Terminal;
 use crate::cli::read::inspect::ArchiveCount;
 use crate::cli::read::member_source::{MemberSource, SourceKind, warn_about_listed_archive};
 use crate::cli::read::stored::Stored;
@@ -87,7 +89,7 @@ pub(crate) struct FindArgs {
     ///
     /// The syntax is that of ripgrep. veritar shows the first matching line of each file. It reads UTF-8, UTF-16 with a
     /// byte order mark, and the character set of --charset.
-    #[arg(long, value_name = "REGEX", alias = "grep", allow_hyphen_values = true)]
+    #[arg(long, value_name = "REGEX", visible_alias = "grep", allow_hyphen_values = true)]
     content: Option<String>,
     /// Find files with this SHA-256, SHA-1 or MD5 (repeatable)
     ///
@@ -210,32 +212,38 @@ pub(crate) fn run(args: &mut FindArgs) -> Result<Exit, CliError> {
     let mut is_too_large = false;
     let mut unread = 0;
     let started = Instant::now();
-    for_each_archive(paths, threads, &args.reading.effort, None, search_archive, |path, reading| {
-        if in_directories.is_unconfirmed(path)
-            && matches!(&reading, Ok(Searched::Archive(read, _)) if read.is_other_file())
-        {
-            not_searched.push(format!("{path}, which is no backup"));
-            return ControlFlow::Continue(());
-        }
-        let (archive_exit, archives) = report(path, reading, &severities);
-        exit = exit.worse(archive_exit);
-        unread += usize::from(archives.is_empty());
-        if let Some((_, found)) = archives.first() {
-            charset::report_guess(found.charset, &path.name());
-        }
-        for (path, found) in archives {
-            for member in &found.replaced {
-                output::print_warning(&format!(
-                    "in {path}, only an earlier copy of {} matches; `cat` and `extract` take the last copy",
-                    escaped_short(member)
-                ));
+    for_each_archive(
+        paths,
+        threads,
+        &Terminal { typed: &args.reading.effort, signals: None },
+        search_archive,
+        |path, reading| {
+            if in_directories.is_unconfirmed(path)
+                && matches!(&reading, Ok(Searched::Archive(read, _)) if read.is_other_file())
+            {
+                not_searched.push(format!("{path}, which is no backup"));
+                return ControlFlow::Continue(());
             }
-            is_too_large |= found.is_too_large || free_bytes < found.bytes;
-            free_bytes = free_bytes.saturating_sub(found.bytes);
-            searched.push(SearchedArchive { path, found });
-        }
-        if is_too_large { ControlFlow::Break(()) } else { ControlFlow::Continue(()) }
-    });
+            let (archive_exit, archives) = report(path, reading, &severities);
+            exit = exit.worse(archive_exit);
+            unread += usize::from(archives.is_empty());
+            if let Some((_, found)) = archives.first() {
+                charset::report_guess(found.charset, &path.name());
+            }
+            for (path, found) in archives {
+                for member in &found.replaced {
+                    output::print_warning(&format!(
+                        "in {path}, only an earlier copy of {} matches; `cat` and `extract` take the last copy",
+                        escaped_short(member)
+                    ));
+                }
+                is_too_large |= found.is_too_large || free_bytes < found.bytes;
+                free_bytes = free_bytes.saturating_sub(found.bytes);
+                searched.push(SearchedArchive { path, found });
+            }
+            if is_too_large { ControlFlow::Break(()) } else { ControlFlow::Continue(()) }
+        },
+    );
     stored.forget_deleted(&args.archives, &in_directories);
 
     if is_too_large {

@@ -3,15 +3,16 @@
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
+use veritar_audit::BatchProgress;
 use veritar_audit::{BackupCollection, NewestChain, is_named_like_cluster_backup};
+use veritar_audit::{Batch, Verified};
 use veritar_history::document::ArchiveRecord;
 use veritar_io::ArchivePath;
 use veritar_report::{ArchiveReport, archive_record};
 use veritar_verify::Progress;
 
-use crate::cli::read::batch::{Batch, Verified};
 use crate::cli::terminal::output;
-use crate::cli::terminal::progress::{Bar, BatchProgress};
+use crate::cli::terminal::progress::Bar;
 
 /// The backups to rehearse. The chains refer to the other fields by the positions of their archives.
 pub(super) struct Chains<'a> {
@@ -22,7 +23,7 @@ pub(super) struct Chains<'a> {
 }
 
 impl<'a> Chains<'a> {
-    pub(super) fn read(collection: &'a BackupCollection<'_>, batch: &mut Batch, shows_progress: bool) -> Self {
+    pub(super) fn read(collection: &'a BackupCollection<'_>, batch: &mut Batch<'static>, shows_progress: bool) -> Self {
         let paths = &collection.found().paths;
         let as_typed = batch.options.clone();
         batch.survey.profile = Some(Vec::new());
@@ -36,7 +37,7 @@ impl<'a> Chains<'a> {
             };
             let progress = Arc::new(Progress::of_bytes(path.bytes()));
             let _bar = Bar::start(shows_progress, &path.name(), &BatchProgress::of(&progress));
-            let result = batch.verify_one(path, None, as_typed.read.threads, &progress);
+            let result = batch.verify_alone(path, &progress);
             record_of(path, verified.entry(position).or_insert(result))
         });
 
@@ -54,9 +55,8 @@ impl<'a> Chains<'a> {
 }
 
 fn record_of(path: &ArchivePath, verified: &Verified) -> ArchiveRecord {
-    let report = match verified.outcomes.as_deref() {
-        Ok([.., outcome]) => ArchiveReport::Outcome(Box::new(outcome.clone())),
-        Ok([]) => ArchiveReport::Unreadable { source: path.name(), message: "no archive was read".to_owned() },
+    let report = match &verified.outcome {
+        Ok(outcome) => ArchiveReport::Outcome(Box::new(outcome.clone())),
         Err(error) => ArchiveReport::Unreadable { source: path.name(), message: error.to_string() },
     };
     archive_record(&report, None)

@@ -11,10 +11,13 @@ use std::time::Duration;
 
 use clap::{Args as ClapArgs, ValueHint};
 use jiff::Timestamp;
+use veritar_audit::Batch;
+use veritar_audit::Verified;
 use veritar_audit::{
     AuditOptions, BackupCollection, NewestChain, StatedChecks, history_error, include_failed_backups, is_alarming,
     read_rehearsals,
 };
+use veritar_core::known::rule_set;
 use veritar_core::{code, escaped, escaped_path, human_duration};
 use veritar_history::document::Overall;
 use veritar_io::{ArchivePath, is_in_cold_storage};
@@ -22,7 +25,7 @@ use veritar_rehearse::{
     Rehearsal, RehearsalOptions, RehearsalRun, VerifiedArchive, VerifiedBackup, WorkDir, rehearse_all,
 };
 use veritar_report::{TextOutput, TextWriter, empty_directory};
-use veritar_verify::{FoundArchives, UnusedRuleFiles, Verification, VerifyOptions};
+use veritar_verify::{FoundArchives, Outcome, UnusedRuleFiles, VerifyOptions};
 
 use crate::cli::args::archive_path::path_parser;
 use crate::cli::args::audit::{LevelArgs, repeated_options};
@@ -31,9 +34,7 @@ use crate::cli::args::secrets::Secrets;
 use crate::cli::args::selection::{SelectionArgs, select_by_receipts};
 use crate::cli::args::{CheckArgs, GroupArgs, ReadArgs, ReportFormat, options, values};
 use crate::cli::read::audit_run::warn_about_unused_rules;
-use crate::cli::read::batch::Verified;
 use crate::cli::read::inspect::report_findings;
-use crate::cli::read::restorable::batch_of;
 use crate::cli::reports::report_file::ReportFile;
 use crate::cli::terminal::exit::{CliError, Exit};
 use crate::cli::terminal::output;
@@ -139,7 +140,7 @@ pub(crate) fn run(args: &RehearseArgs) -> Result<Exit, CliError> {
 
     let started = Timestamp::now();
     clean_up(&work_parent)?;
-    let mut batch = batch_of(Vec::new(), verifying, secrets);
+    let mut batch = Batch::new(verifying, secrets);
     batch.checksums.search_up_to(collection.named());
     batch.stated = StatedChecks::new(collection.tables())?;
     // During the verification, a signal may end the program at once, because there is nothing to clean up yet.
@@ -256,9 +257,9 @@ fn verified_backup<'a>(chain: &'a NewestChain, all: &'a Chains<'_>) -> Result<Ve
 
 fn verified_archive<'a>(path: &'a ArchivePath, verified: &'a Verified) -> Result<VerifiedArchive<'a>, Box<Rehearsal>> {
     let name = path.name();
-    let error = match &verified.outcomes {
-        Ok(outcomes) if path.is_directory() && !(outcomes.iter().all(is_postgres_dump) && path.file().is_some()) => {
-            let message = match outcomes.iter().all(is_postgres_dump) {
+    let error = match &verified.outcome {
+        Ok(outcome) if path.is_directory() && !(is_postgres_dump(outcome) && path.file().is_some()) => {
+            let message = match is_postgres_dump(outcome) {
                 true => "a dump in the directory format can only be restored from a disk; download it first",
                 false => "only its own program can restore or use this directory; test it with that program",
             };
@@ -266,17 +267,14 @@ fn verified_archive<'a>(path: &'a ArchivePath, verified: &'a Verified) -> Result
             rehearsal.add(&code::REHEARSE_UNSUPPORTED, message);
             return Err(Box::new(rehearsal));
         }
-        Ok(outcomes) => match outcomes.last() {
-            Some(outcome) => return Ok(VerifiedArchive { outcome, duration: verified.time, path }),
-            None => "no archive was read".to_owned(),
-        },
+        Ok(outcome) => return Ok(VerifiedArchive { outcome, duration: verified.time, path }),
         Err(error) => error.to_string(),
     };
     Err(Box::new(Rehearsal { error: Some(error), ..Rehearsal::new(&name, "not read") }))
 }
 
-fn is_postgres_dump(outcome: &Verification) -> bool {
-    outcome.rules.iter().any(|rules| rules.id == "postgres-dump")
+fn is_postgres_dump(outcome: &Outcome) -> bool {
+    outcome.rules.iter().any(|rules| rules.id == rule_set::POSTGRES_DUMP)
 }
 
 /// Adds a finding to the last rehearsal if the whole restore took longer than `limit`. A rehearsal that was stopped at

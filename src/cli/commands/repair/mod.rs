@@ -13,8 +13,7 @@ use clap::{Args, ValueHint};
 use veritar_core::{base_name, code, escaped_path};
 use veritar_io::{ArchivePath, open_file};
 use veritar_verify::{
-    Archive, ReadOptions, Repair, RepairChange, RepairError, RepairRequest, Repaired, Verification, errors_in_file,
-    repair,
+    Archive, Outcome, ReadOptions, Repair, RepairChange, RepairError, RepairRequest, Repaired, errors_in_file, repair,
 };
 
 use crate::cli::args::archive_path::file_parser;
@@ -198,7 +197,7 @@ fn verify_new_file(
     args: &RepairArgs,
     options: &ReadOptions,
     secrets: &mut Secrets,
-) -> Result<Verification, CliError> {
+) -> Result<Outcome, CliError> {
     args.show_step("verifying the new file");
     let source = open_file(file.path()).map_err(|error| args.write_error(&error))?.source;
     Ok(errors_in_file(Archive::from_source(&args.to.to_string_lossy(), source), options, secrets)?)

@@ -3,7 +3,7 @@
 use veritar_core::{ArchiveCondition, Finding, code, counted};
 use veritar_envelope::Undone;
 use veritar_verify::document::RepairStatus;
-use veritar_verify::{BitEvidence, Certainty, NewArchive, RepairChange, UndoEvidence, Verification};
+use veritar_verify::{BitEvidence, Certainty, NewArchive, Outcome, RepairChange, UndoEvidence};
 
 use super::RepairArgs;
 use crate::cli::terminal::exit::Exit;
@@ -30,7 +30,7 @@ pub(super) struct WrittenFile {
     pub(super) change: RepairChange,
     pub(super) certainty: Certainty,
     /// The result of verifying the new file. Warnings and informational findings have been removed.
-    pub(super) outcome: Verification,
+    pub(super) outcome: Outcome,
     /// Whether the new file is marked as salvaged, which makes `verify` report it as inconclusive.
     pub(super) is_marked: bool,
 }

@@ -36,7 +36,8 @@ use crate::cli::args::audit::{PartName, repeated_options};
 use crate::cli::args::secrets::restore_options;
 use crate::cli::args::{CheckArgs, FailOn, ReadArgs, options};
 use crate::cli::args::{TableArgs, time_range};
-use crate::cli::read::audit_run::{self, AuditAttempt, AuditRun};
+use crate::cli::read::audit_run;
+use crate::cli::read::batch::Terminal;
 use crate::cli::read::search;
 use crate::cli::terminal::exit::{CliError, Exit};
 use crate::cli::terminal::output;
@@ -319,19 +320,18 @@ fn audit_archives(args: &RestoreArgs) -> Result<(Audit, Vec<ArchiveRecord>), Cli
     search::warn_if_empty(&found);
 
     let mut unused_rules = UnusedRuleFiles::new(&verifying.rules);
-    let run = Arc::new(
-        AuditRun::new(&args.reading, false, verifying, Arc::default(), &audit_options.grouping.tables, None)?
-            .below(&paths),
-    );
+    let run = audit_run::prepare(&args.reading, &found, verifying, &audit_options.grouping.tables, None)?;
+    let run = Arc::new(run.below(&paths));
     let mut collection = BackupCollection::new(&paths, found, audit_options);
     let archives = collection.found().paths.clone();
-    run.verify(&archives, &args.reading.effort, None, |position, attempt| {
-        if let AuditAttempt::Verified(record) = attempt {
+    run.verify(&archives, &Terminal { typed: &args.reading.effort, signals: None }, |position, attempt| {
+        if let Some(record) = attempt.into_record() {
             for rules in &record.rules {
                 unused_rules.add_applied(&rules.id, &rules.product);
             }
             collection.add(position, record);
         }
+        ControlFlow::Continue(())
     });
     audit_run::warn_about_unused_rules(unused_rules, &[]);
 

@@ -8,6 +8,7 @@ use jiff::Timestamp;
 use serde::{Deserialize, Serialize};
 use veritar_audit::{ClusterRestore, RestoreStep, Step};
 use veritar_core::escaped_path;
+use veritar_history::{Schema, Stored, load};
 use veritar_io::read_up_to;
 
 use crate::cli::args::SecretArgs;
@@ -21,7 +22,7 @@ const MAX_BYTES: u64 = 16 << 20;
 
 #[derive(Debug, Serialize, Deserialize)]
 pub(super) struct Plan {
-    schema: u32,
+    schema: Schema,
     pub(super) started: Timestamp,
     /// The files that were verified.
     archives: Vec<VerifiedFile>,
@@ -70,6 +71,8 @@ pub(super) struct Handover {
     pub(super) command: String,
 }
 
+impl Stored for Plan {}
+
 impl Plan {
     pub(super) fn new(restore: ClusterRestore<'_>, handover: Option<Handover>) -> Self {
         let plan = |step: Step| PlannedStep {
@@ -87,7 +90,7 @@ impl Plan {
             verification.done = Some(Timestamp::now());
         }
         let archives = restore.archives().filter_map(|archive| VerifiedFile::at(Path::new(&archive.source))).collect();
-        Self { schema: 1, started: Timestamp::now(), archives, steps, handover }
+        Self { schema: Schema, started: Timestamp::now(), archives, steps, handover }
     }
 
     /// Reads the plan of an unfinished restore. Its commands will run as this user, so the directory must not be
@@ -111,7 +114,7 @@ impl Plan {
             )));
         }
         match read_up_to(&path, MAX_BYTES) {
-            Ok(json) => serde_json::from_slice(&json).map(Some).map_err(|error| failed(error.to_string())),
+            Ok(json) => load(&json).map(Some).map_err(|error| failed(error.to_string())),
             Err(error) if error.kind() == io::ErrorKind::NotFound => Ok(None),
             Err(error) => Err(failed(error.to_string())),
         }

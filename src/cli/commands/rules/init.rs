@@ -9,6 +9,7 @@ use std::sync::Arc;
 
 use clap::{Args as ClapArgs, ValueHint};
 use veritar_archive::{MemberAction, Sink};
+use veritar_audit::BatchProgress;
 use veritar_core::{Depth, Entry, Finding, Limits, SuffixRole, escaped, normalized, without_suffixes, year_start};
 use veritar_io::{ArchivePath, Chunk, touch_pages, zeros};
 use veritar_probe::{DigestScope, ProbeInput, ProbeRunner};
@@ -25,7 +26,7 @@ use crate::cli::args::{ReadArgs, options};
 use crate::cli::read::inspect::{self, ArchiveCount};
 use crate::cli::terminal::exit::{CliError, Exit};
 use crate::cli::terminal::output;
-use crate::cli::terminal::progress::{Bar, BatchProgress};
+use crate::cli::terminal::progress::Bar;
 
 const EXAMPLES: &str = "\
 Examples:

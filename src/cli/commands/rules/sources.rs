@@ -7,7 +7,7 @@ use veritar_audit::in_series;
 use veritar_history::Grouping;
 use veritar_io::ArchivePath;
 use veritar_rule::MAX_DRAFT_ARCHIVES;
-use veritar_verify::{Exclusions, FoundArchives};
+use veritar_verify::FoundArchives;
 
 use crate::cli::terminal::exit::{CliError, Exit};
 use crate::cli::terminal::output;
@@ -45,8 +45,7 @@ pub(super) fn archives(named: &[ArchivePath]) -> Result<ControlFlow<Exit, Vec<Ar
 
 fn search(directory: &ArchivePath) -> Result<ControlFlow<Exit, Vec<ArchivePath>>, CliError> {
     let named = std::slice::from_ref(directory);
-    let exclusions = Exclusions::new(&[], named).map_err(|invalid| CliError::Usage(invalid.to_string()))?;
-    let found = FoundArchives::new(exclusions, &[]).at(named);
+    let found = FoundArchives::default().at(named);
     for (path, error) in &found.errors {
         output::print_error(&format!("failed to read {path}: {error}"));
     }

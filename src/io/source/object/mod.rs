@@ -1,60 +1,15 @@
 //! Reads and writes objects in S3, Google Cloud Storage and Azure Blob Storage, and reads files on web servers.
-//!
-//! ```text
-//! s3, azure, google ──► settings ──► store ──► stream ──► BufferedSource
-//! environment, files    one client   requests  ranges ahead of the reader
-//! ```
-//!
-//! The requests are made with the `object_store` crate and run on background threads. The public functions block until
-//! their result is available.
 
 use std::sync::OnceLock;
 use std::time::Duration;
 
 #[cfg(feature = "object-store")]
-mod azure;
-#[cfg(feature = "object-store")]
-mod checksum;
-#[cfg(feature = "object-store")]
-mod client;
-#[cfg(feature = "object-store")]
-mod error;
-#[cfg(feature = "object-store")]
-mod federation;
-#[cfg(feature = "object-store")]
-mod google;
-#[cfg(feature = "object-store")]
-mod key;
-#[cfg(feature = "object-store")]
-mod lock;
-#[cfg(feature = "object-store")]
-mod outage;
-#[cfg(feature = "object-store")]
-mod profile;
-#[cfg(feature = "object-store")]
-mod s3;
-#[cfg(feature = "object-store")]
-mod sending;
-#[cfg(feature = "object-store")]
-mod settings;
-#[cfg(feature = "object-store")]
-mod store;
-#[cfg(feature = "object-store")]
-mod stream;
+mod remote;
 #[cfg(not(feature = "object-store"))]
 mod unavailable;
-#[cfg(feature = "object-store")]
-mod upload;
-#[cfg(feature = "object-store")]
-mod url;
 
 #[cfg(feature = "object-store")]
-pub use store::Object;
-#[cfg(feature = "object-store")]
-pub use upload::Upload;
-#[cfg(feature = "object-store")]
-pub use url::ObjectUrl;
-
+pub use remote::{Object, ObjectUrl, Upload};
 #[cfg(not(feature = "object-store"))]
 pub use unavailable::{Object, ObjectUrl, Upload};
 

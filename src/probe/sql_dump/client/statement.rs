@@ -2,6 +2,8 @@
 
 use std::ops::Range;
 
+use veritar_core::keep_head;
+
 /// This many tokens of a statement are kept. It is enough for a table with a thousand columns.
 const MAX_TOKENS: usize = 1 << 16;
 /// A name has up to 64 characters of three bytes.
@@ -103,7 +105,7 @@ impl Statement {
         if self.phase == Phase::Tokens
             && let Some(Token::Word(text) | Token::Quoted(text)) = self.tokens.last_mut()
         {
-            text.extend(bytes.iter().take(MAX_TOKEN_BYTES.saturating_sub(text.len())));
+            keep_head(text, bytes, MAX_TOKEN_BYTES);
         }
     }
 

@@ -1,6 +1,7 @@
 //! Splits SQL into words, symbols, strings and comments.
 
 use memchr::{memchr, memchr2};
+use veritar_core::keep_head;
 use veritar_core::to_u64;
 
 use super::Script;
@@ -158,8 +159,7 @@ impl Lexer {
     /// Adds the bytes before `end` to the word, and returns their number.
     fn keep_until(&mut self, bytes: &[u8], end: Option<usize>) -> usize {
         let length = end.unwrap_or(bytes.len());
-        let kept = length.min(MAX_WORD_BYTES.saturating_sub(self.word.len()));
-        self.word.extend_from_slice(bytes.get(..kept).unwrap_or_default());
+        keep_head(&mut self.word, bytes.get(..length).unwrap_or_default(), MAX_WORD_BYTES);
         length
     }
 

@@ -9,6 +9,9 @@ mod audit_backups;
 #[expect(dead_code, reason = "the tests do not call `main`")]
 #[path = "../../../../examples/restore_files.rs"]
 mod restore_files;
+#[expect(dead_code, reason = "the tests do not call `main`")]
+#[path = "../../../../examples/check_stream.rs"]
+mod check_stream;
 
 use std::path::{Path, PathBuf};
 use std::{fs, io};
@@ -62,4 +65,29 @@ fn audit_backups_is_only_ready_with_an_intact_archive() {
         fs::write(directory.path().join("shop.sql.gz"), &dump[..bytes]).unwrap();
         assert_eq!(audit_backups::audit(directory.path(), &mut io::sink()).unwrap(), expected);
     }
+}
+
+#[test]
+fn check_stream_only_names_a_complete_backup() {
+    let directory = scratch();
+    let (rules, target) = (directory.path().join("site.toml"), directory.path().join("site.tar.gz"));
+    fs::write(&rules, "[[entry]]\npath = \"**/pages\"\n").unwrap();
+    let back_up = |script: &str| {
+        let mut producer = support::launch::tool("sh");
+        producer.args(["-c", &format!("seq 400000 > pages; echo 1 > other; {script}")]).current_dir(directory.path());
+        let mut output = Vec::new();
+        let verdict = check_stream::back_up(&mut producer, &rules, &target, &mut output).ok();
+        (verdict, String::from_utf8(output).unwrap())
+    };
+
+    for (script, expected, reason) in [
+        ("tar -czf - other", Some(Verdict::Fail), "rule/missing (from your rules)"),
+        ("tar -czf - pages | head -c 90000", Some(Verdict::Fail), "gzip/truncated (from the archive)"),
+        ("tar -czf - pages; exit 2", None, ""),
+    ] {
+        let (verdict, output) = back_up(script);
+        assert!(verdict == expected && output.contains(reason) && !target.exists(), "{script}: {output}");
+    }
+    assert_eq!(back_up("tar -czf - pages | tee copy").0, Some(Verdict::Pass));
+    assert_eq!(fs::read(&target).unwrap(), fs::read(directory.path().join("copy")).unwrap());
 }

@@ -8,7 +8,7 @@ says 2 'invalid host' backup ucp-api --url https://a..b --token-file token --ca 
 rm -r b; mkdir b
 
 says 0 PASS backup files site "${to[@]}"
-says 3 'the selected series are ignored' status b --series site --ignore command
+says 3 'the selected series are ignored' status b --series site --ignore-cluster command
 
 sed -i 's/"troubles": \[/&"the engine has not started"/' b/*.json
 says 1 'its run ended with an error' status b
