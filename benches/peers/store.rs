@@ -9,14 +9,10 @@ use std::process::Command;
 use sha2::{Digest as _, Sha256};
 use veritar_testkit::products::large_registry::{self, LargeRegistry};
 
-use crate::archive;
 use crate::dumps::Dump;
-use crate::framing;
-use crate::shapes;
-use crate::storage;
 use crate::trees::Tree;
-use crate::ucp;
 use crate::wrap::{self, Gpg, Wrapper};
+use crate::{archive, framing, shapes, storage, ucp};
 
 /// gpg derives keys from as many octets as it can hash in 0.1 seconds, up to this maximum, which fast processors reach.
 const MAX_OCTETS: u32 = 65_011_712;

@@ -3,9 +3,8 @@
 //! Only the [condition](ArchiveRecord::condition) of an archive decides whether it is compared with others. Errors from
 //! policy rank the candidates for a restore. Age and `--fail-on` only count for the verdict.
 
-use veritar_core::Policy;
 use veritar_core::code::{self, OnError, Severity};
-use veritar_core::{Finding, Location, escaped_short, human_duration};
+use veritar_core::{Finding, Location, Policy, escaped_short, human_duration};
 use veritar_history::document::{self, ArchiveRecord, Overall};
 use veritar_verify::SeverityOverrides;
 

@@ -247,7 +247,7 @@ impl FilesBackup {
 }
 
 impl Product for FilesBackup {
-    /// Earlier releases, which may share the directory, know the receipts of this product.
+    /// A backup of files has the receipt of a command, so a job can change between the two within its series.
     fn name(&self) -> &'static str {
         Producer::Command.as_str()
     }

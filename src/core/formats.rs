@@ -1,6 +1,6 @@
 //! Names the formats of which an archive consists.
 //!
-//! The released `Format` has both layers and containers, and other crates cannot match it exhaustively. Decisions use
+//! The public `Format` has both layers and containers, and other crates cannot match it exhaustively. Decisions use
 //! these types instead, so that a new format does not compile until each of them covers it.
 //!
 //! The doc comments become the descriptions in the published schemas.

@@ -1,8 +1,7 @@
 //! Holds passphrases and keys, which are zeroed when they are dropped and are never printed.
 
-use std::fmt;
-use std::io;
 use std::sync::{Mutex, MutexGuard, PoisonError};
+use std::{fmt, io};
 
 use zeroize::Zeroizing;
 

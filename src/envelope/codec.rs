@@ -17,11 +17,10 @@ use veritar_core::{
 use veritar_io::{BufferPool, BufferedSource, CHUNK_BYTES, ChunkStream, PooledBuffer, Source, leading_zeros};
 
 use crate::bomb_guard::{BombGuard, ZERO_CHUNK};
-use crate::failure_mark;
 use crate::layer::{Decoder, Layer};
 use crate::layer_report::{Format, Integrity, LayerReport};
-use crate::mangled;
 use crate::sniff::sniff;
+use crate::{failure_mark, mangled};
 
 /// Input is given to a decoder in windows that end at multiples of this offset, regardless of how it was split into
 /// chunks. Some libraries delay output depending on where their input ends. Fixed windows make that delay the same in

@@ -1,7 +1,6 @@
 //! Computes the digest for a probe that leaves this to its caller, such as the probe for etcd snapshots.
 
-use veritar_core::hold_back;
-use veritar_core::{hex, to_usize};
+use veritar_core::{hex, hold_back, to_usize};
 use veritar_io::Sha256;
 
 use crate::kind::{Probe, ProbeInput, ProbeKind};

@@ -7,11 +7,9 @@
 
 use crc_fast::{CrcAlgorithm, Digest};
 use veritar_archive::{RDB_HEADER_BYTES, rdb_version};
-use veritar_core::Area;
 use veritar_core::code::{self, Severity};
 use veritar_core::known::rule_set;
-use veritar_core::{base_name, to_u64};
-use veritar_core::{hold_back, keep_head};
+use veritar_core::{Area, base_name, hold_back, keep_head, to_u64};
 
 use crate::kind::{DatabaseFormat, Probe, ProbeKind};
 use crate::result::{ContentFault, ProbeResult};

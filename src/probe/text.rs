@@ -1,8 +1,7 @@
 //! The probe `text` checks that a member is plain text. Its messages locate the first invalid byte, but never quote the
 //! text.
 
-use veritar_core::Utf8Check;
-use veritar_core::{code, to_u64};
+use veritar_core::{Utf8Check, code, to_u64};
 
 use crate::kind::{Probe, ProbeKind, ProbeSettings};
 use crate::result::ProbeResult;

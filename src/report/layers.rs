@@ -3,9 +3,7 @@
 use std::io::{self, Write};
 
 use veritar_core::escaped_message;
-use veritar_verify::LayerReport;
-use veritar_verify::WalkSummary;
-use veritar_verify::{Digests, ReadOutcome};
+use veritar_verify::{Digests, LayerReport, ReadOutcome, WalkSummary};
 
 use crate::listing::ArchiveFile;
 use crate::workflow_commands::{escape_workflow_commands, listed_name};

@@ -7,9 +7,8 @@ use veritar_core::{Depth, KnownSecrets, Limits, Secret, SecretProvider};
 use veritar_envelope::{Format, LayerReport, OpenedLayer, TrustPolicy, open_openpgp};
 use veritar_io::{MemorySource, Source, SplitSource};
 
-use crate::by_tier;
 use crate::launch::tool;
-use crate::program;
+use crate::{by_tier, program};
 
 #[derive(Debug, PartialEq)]
 pub struct ReadResult {

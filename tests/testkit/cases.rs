@@ -1,11 +1,9 @@
 //! The generated archives of `corpus/`, each with its path. Those in `corpus/kept` were written by other programs.
 
-use super::compressed;
-use super::depth;
 use super::openpgp::{Chunks, Message};
 use super::products::{self, Member, images, pack, swarm};
 use super::tarball::{GNU, Header, Tarball, V7, octal, pax_records};
-use super::{gzip, passphrase};
+use super::{compressed, depth, gzip, passphrase};
 
 pub fn all() -> Vec<(&'static str, Vec<u8>)> {
     let mut cases = good_backups();

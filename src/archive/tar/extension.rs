@@ -2,8 +2,7 @@
 
 use base64::Engine as _;
 use base64::prelude::BASE64_STANDARD_NO_PAD;
-use veritar_core::Attribute;
-use veritar_core::{OtherTimes, Timestamp};
+use veritar_core::{Attribute, OtherTimes, Timestamp};
 
 use super::anomaly::AnomalyKind;
 use super::pax::{PaxRecords, parse_decimal, parse_time};

@@ -5,8 +5,7 @@
 //!
 //! Each accessor reads its field with `field::<OFFSET, LENGTH>()`.
 
-use veritar_core::to_u64;
-use veritar_core::{OtherTimes, Timestamp};
+use veritar_core::{OtherTimes, Timestamp, to_u64};
 
 use super::number::{Number, NumberError, parse};
 

@@ -20,7 +20,7 @@ use super::member::MAX_SIZE;
 #[doc(inline)]
 pub use veritar_core::{HeaderFields, ToHeaderFields};
 
-/// Earlier releases and the Rust library tar-core read no more regions than these.
+/// The Rust library tar-core reads no more regions than these.
 pub(crate) const MAX_WRITTEN_REGIONS: u64 = 10_000;
 
 /// Size of a record: twenty blocks, the default blocking factor of tar. An archive ends at a whole record.

@@ -19,8 +19,7 @@ use crate::details::Details;
 use crate::options::AuditOptions;
 use crate::part::{Part, PartStatus};
 use crate::readiness::{Readiness, readiness_of};
-use crate::series::Condition;
-use crate::series::{AllSeries, PartContext, PartJob, Series, report_incomplete};
+use crate::series::{AllSeries, Condition, PartContext, PartJob, Series, report_incomplete};
 
 /// A job that runs less often still has its turn on one day.
 const MAX_TURN: SignedDuration = SignedDuration::from_hours(24);

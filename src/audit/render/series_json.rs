@@ -10,9 +10,7 @@ use veritar_steps::DatabaseNames;
 
 use super::RestoreStep;
 use crate::assessment::Audit;
-use crate::series::Series;
-use crate::series::SeriesContents;
-use crate::series::{Backup, Condition};
+use crate::series::{Backup, Condition, Series, SeriesContents};
 
 /// A series of backups that belongs to no cluster.
 #[derive(Debug, Serialize, JsonSchema)]

@@ -14,8 +14,7 @@ use super::{AuditTextOptions, Explained, styled, word, write_restore_step};
 use crate::alarms::warns_of_loss;
 use crate::assessment::Audit;
 use crate::readiness::Readiness;
-use crate::series::Series;
-use crate::series::{Backup, Condition};
+use crate::series::{Backup, Condition, Series};
 
 /// On a terminal, the report lists at most this many series that do not count, unless it is verbose.
 const MAX_UNCOUNTED: usize = 5;

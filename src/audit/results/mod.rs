@@ -12,8 +12,8 @@
 //! Runs on several machines can share an audit. Each verifies its own *partition* of the archives first, and then helps
 //! with the others. A final run merges the results (see [`Role`]).
 //!
-//! An entry belongs to a path, and has the same form in all releases. Two subdirectories hold what earlier releases do
-//! not know: `history.rs` keeps the backups whose paths were used again, and `catalog` keeps the members of archives.
+//! An entry belongs to a path. Two subdirectories hold the rest: `history.rs` keeps the backups whose paths were used
+//! again, and `catalog` keeps the members of archives.
 
 mod catalog;
 mod decay;

@@ -1,10 +1,9 @@
 //! Collects the evidence for the [level](crate::level) of a backup while it runs, and warns about its chain.
 
 use jiff::{SignedDuration, Timestamp};
-use veritar_core::Policy;
 use veritar_core::code::{self, Severity};
 use veritar_core::known::recorded;
-use veritar_core::{Container, PrintedCommand, counted_as};
+use veritar_core::{Container, Policy, PrintedCommand, counted_as};
 use veritar_history::document::{ChainPosition, LevelBasis, Receipt, RunFinding};
 use veritar_history::{ArchivedFiles, ChainLink, Level, MemberHashes};
 use veritar_verify::Outcome;

@@ -13,8 +13,7 @@ use crate::context::BackupContext;
 use crate::error::BackupError;
 use crate::jobs::{join_job, presence_on_disk, warn_about_changing_paths};
 use crate::product::Inspection;
-use crate::publish::archive_in;
-use crate::publish::{Pruner, Retention, StoredFileState, TargetDirectory};
+use crate::publish::{Pruner, Retention, StoredFileState, TargetDirectory, archive_in};
 use crate::secret_change::{BackupSecrets, EarlierArchives, Opening, compare_secrets};
 use crate::series::{self, JoinedSeries};
 

@@ -1,8 +1,8 @@
 //! Reads and writes holds, which protect archives from deletion.
 //!
 //! A hold is the file `ARCHIVE.hold`, which contains the reason. The file is not hidden, so that it is copied together
-//! with the archive. The hold is also listed in the series decisions, because earlier releases of veritar look only
-//! there.
+//! with the archive. The hold is also listed in the series decisions, which protects the base of a held increment
+//! after the increment has been moved away.
 //!
 //! The *series decisions* are a JSON file in the target directory, which stores what the user has decided with `veritar
 //! series`.

@@ -11,8 +11,7 @@ use veritar_history::document::{RECEIPT_SUFFIX, REFUSED_PREFIX, Receipt};
 use veritar_verify::{HOLD_SUFFIX, par2_base};
 
 use super::PublishError;
-use crate::naming::command_series;
-use crate::naming::{hostname, readable, sanitize};
+use crate::naming::{command_series, hostname, readable, sanitize};
 
 const FAILED_SUFFIX: &str = ".failed";
 

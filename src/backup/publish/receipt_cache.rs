@@ -4,9 +4,8 @@ use std::collections::BTreeMap;
 use std::sync::{Mutex, MutexGuard, PoisonError};
 
 use jiff::Timestamp;
-use veritar_history::Baseline;
 use veritar_history::document::{MAX_RECEIPT_BYTES, Receipt};
-use veritar_history::{LoadError, load};
+use veritar_history::{Baseline, LoadError, load};
 use veritar_io::store::FileState;
 
 use super::storage::Storage;

@@ -11,8 +11,7 @@ use veritar_core::code::Severity;
 use veritar_core::{Limits, decode_text, escaped, escaped_path};
 use veritar_envelope::{TrustPolicy, has_unknown_key, public_certificates};
 use veritar_history::document::{ArchiveRecord, Receipt};
-use veritar_history::reported_archives;
-use veritar_history::{Baseline, Census};
+use veritar_history::{Baseline, Census, reported_archives};
 use veritar_io::{ArchivePath, read_up_to};
 use veritar_rule::{
     RuleSelection, RuleSet, base_rules, built_in_rules, closest, find_built_in, is_vendor_check, parse_rules_with,

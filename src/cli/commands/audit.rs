@@ -28,9 +28,8 @@ use crate::cli::args::typed_options::TypedOptions;
 use crate::cli::args::{VerdictFormat, options};
 use crate::cli::reports::pipeline::PipelineFormat;
 
-use crate::cli::read::audit_run;
 use crate::cli::read::batch::Terminal;
-use crate::cli::read::{saved_reports, search};
+use crate::cli::read::{audit_run, saved_reports, search};
 use crate::cli::reports::{Reports, current_directory, write_evidence};
 use crate::cli::terminal::exit::{CliError, Exit};
 use crate::cli::terminal::output;

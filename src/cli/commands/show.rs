@@ -5,8 +5,7 @@ use std::ops::ControlFlow;
 use std::sync::Arc;
 
 use clap::{Args as ClapArgs, ValueHint};
-use veritar_audit::{Batch, for_each_archive};
-use veritar_audit::{OverviewSettings, in_series};
+use veritar_audit::{Batch, OverviewSettings, for_each_archive, in_series};
 use veritar_core::Opening;
 use veritar_history::Grouping;
 use veritar_io::ArchivePath;

@@ -8,16 +8,17 @@ use std::time::Duration;
 
 use clap::{Args as ClapArgs, ValueHint};
 use jiff::SignedDuration;
-use veritar_audit::{Batch, Verified};
-use veritar_audit::{SeriesExpectations, StatedChecks, check_named_archive, include_failed_backups};
+use veritar_audit::{Batch, SeriesExpectations, StatedChecks, Verified, check_named_archive, include_failed_backups};
 use veritar_core::code::{self, OnError, Severity};
 use veritar_core::{Area, Finding, Location, PrintedCommand, base_name_str};
 use veritar_history::document::Overall;
 use veritar_history::{Baseline, ItemChoices, Loss, Sighting, name_before_rejection, short_name, stable_path};
 use veritar_io::ArchivePath;
 use veritar_report::{ArchiveReport, add_rescue};
-use veritar_verify::{Error, FoundArchives, Outcome, Verdict, VerifyOptions};
-use veritar_verify::{HashAlgorithms, RequiredPattern, SurveyRequest, UnusedRuleFiles};
+use veritar_verify::{
+    Error, FoundArchives, HashAlgorithms, Outcome, RequiredPattern, SurveyRequest, UnusedRuleFiles, Verdict,
+    VerifyOptions,
+};
 
 use crate::cli::args::archive_path::path_parser;
 use crate::cli::args::given_records::GivenRecords;

@@ -7,8 +7,7 @@ use std::ops::ControlFlow;
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
-use veritar_audit::Batch;
-use veritar_audit::{AuditAttempt, AuditRun, HeldLists, Partition, Results, StatedChecks, is_other_file};
+use veritar_audit::{AuditAttempt, AuditRun, Batch, HeldLists, Partition, Results, StatedChecks, is_other_file};
 use veritar_history::SeriesTables;
 use veritar_history::document::{ArchiveRecord, Overall, Unverified};
 use veritar_io::{ArchivePath, is_in_cold_storage};

@@ -2,8 +2,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use veritar_audit::Verified;
-use veritar_audit::include_failed_backups;
+use veritar_audit::{Verified, include_failed_backups};
 use veritar_history::{Grouping, OtherFile};
 use veritar_io::ArchivePath;
 use veritar_verify::FoundArchives;

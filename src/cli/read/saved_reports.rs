@@ -1,8 +1,7 @@
 //! Reads the JSON reports that an audit takes in place of archives, and says which conditions they cannot show.
 
 use veritar_audit::add_finding;
-use veritar_core::Policy;
-use veritar_core::{Finding, Location, code, escaped_short, hex};
+use veritar_core::{Finding, Location, Policy, code, escaped_short, hex};
 use veritar_history::document::ArchiveRecord;
 use veritar_history::reported_archives;
 use veritar_io::ArchivePath;

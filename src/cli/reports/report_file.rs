@@ -11,8 +11,7 @@ use std::path::{Path, PathBuf};
 
 use clap::ValueEnum;
 use veritar_core::{escaped_path, without_url_secrets};
-use veritar_report::TextWriter as _;
-use veritar_report::is_report;
+use veritar_report::{TextWriter as _, is_report};
 use veritar_verify::resolved_path;
 
 use super::line_file::LineFile;

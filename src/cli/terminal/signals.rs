@@ -1,11 +1,10 @@
 //! Makes signals set a stop flag instead of ending the process. A backup can then clean up and restart what it stopped,
 //! and `verify` can report the results so far.
 
-use std::io;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering};
-use std::thread;
 use std::time::Duration;
+use std::{io, thread};
 
 use signal_hook::consts::{SIGHUP, SIGINT, SIGQUIT, SIGTERM, SIGXFSZ};
 use signal_hook::flag;

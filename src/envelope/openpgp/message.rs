@@ -25,11 +25,10 @@ use super::report::{Encryption, LiteralHeader, ReportBuilder};
 use super::session_keys::SessionKeyPackets;
 use super::signature::SignatureVerifier;
 use super::sniff::describe_data;
-use crate::failure_mark;
 use crate::layer::{Decoder, Layer};
 use crate::layer_report::LayerReport;
-use crate::mangled;
 use crate::trust::TrustPolicy;
+use crate::{failure_mark, mangled};
 
 /// The minimum length for the first chunk of a packet with partial lengths (RFC 9580, section 4.2.1.4).
 const MIN_FIRST_CHUNK_BYTES: u32 = 512;

@@ -19,8 +19,7 @@ use veritar_core::code::{self, Severity};
 use veritar_core::{Depth, Limits, to_u64};
 use veritar_io::PooledBuffer;
 
-use crate::codec::MAX_SHORT_PADDING_BYTES;
-use crate::codec::{self, Codec, DecoderContext, MemberFormat};
+use crate::codec::{self, Codec, DecoderContext, MAX_SHORT_PADDING_BYTES, MemberFormat};
 use crate::layer::Layer;
 use crate::layer_report::{Format, Integrity};
 use block::Block;

@@ -55,7 +55,7 @@ impl KnownDamage {
 }
 
 impl ArchiveDecisions {
-    /// The name of the file that stores them. Earlier releases reject unknown fields in the other files.
+    /// The name of the file that stores them.
     pub const FILE: &str = ".veritar-archives.json";
 
     /// Whether the user has let the archive with this name and time expire.

@@ -48,7 +48,7 @@ pub struct SeriesDecisions {
     #[serde(default)]
     pub series: BTreeMap<String, Decision>,
     /// The archives that are protected from deletion, each with the reason. The protection is also stored in a file
-    /// `ARCHIVE.hold`, but earlier releases read only this list.
+    /// `ARCHIVE.hold`, which moves with the archive.
     #[serde(default)]
     pub held: BTreeMap<String, String>,
     /// The decisions in [`ArchiveDecisions::FILE`].
@@ -92,7 +92,7 @@ pub struct Acceptance {
     /// distinguishes an archive from a later one with the same name.
     ///
     /// If a scope was accepted, the map also has the start of each job that existed, under the key `job/ID`. That is no
-    /// file name. Earlier releases would reject a separate field.
+    /// file name.
     pub archives: BTreeMap<String, Timestamp>,
 }
 
@@ -138,8 +138,7 @@ impl SeriesDecisions {
     /// The name of the file that stores the decisions.
     pub const FILE: &str = ".veritar-series.json";
 
-    /// The name of the file that stores the acceptances. It is a separate file because earlier releases, which may
-    /// share the directory, reject unknown fields in [`Self::FILE`].
+    /// The name of the file that stores the acceptances.
     pub const ACCEPTANCES_FILE: &str = ".veritar-accepted.json";
 
     /// Parses the three files with decisions. `read` returns the content of the file with a name, if it exists.

@@ -111,11 +111,6 @@ impl Schedule {
         duration(2 * self.days + SPARE_DAYS)
     }
 
-    /// Whether the backups come from more than one day.
-    pub fn spans_days(&self) -> bool {
-        !self.gaps.is_empty()
-    }
-
     /// Names the recent days on which a backup was due but is missing. `other_runs` are the times at which other jobs
     /// have backed up the same data.
     pub fn describe_missed(&self, now: Timestamp, other_runs: &[Timestamp]) -> Option<String> {

@@ -74,7 +74,7 @@ const COMMON: &[&str] = &[
     "st",
 ];
 
-/// Returns the key that earlier releases gave the series of a file.
+/// Returns the key of a series that follows from the name of one file.
 ///
 /// The key is the path without its archive extension, and with `#` in place of each date or time. If a path component
 /// has a date, its version numbers also become `#`. For example, `ucp-3.4.5-2026-12-21.tar` becomes `ucp-#-#`. Other

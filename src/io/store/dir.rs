@@ -11,10 +11,9 @@ use std::path::{Path, PathBuf};
 use rustix::fs::{AtFlags, FileType, Mode, OFlags, RenameFlags, Stat};
 use rustix::io::Errno;
 
-use super::PublishError;
-use super::Readers;
 use super::files::Files as _;
 use super::lock::{self, DirectoryLock};
+use super::{PublishError, Readers};
 
 /// A directory on a disk.
 #[derive(Debug)]

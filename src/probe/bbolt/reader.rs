@@ -10,8 +10,7 @@
 
 use std::collections::BTreeMap;
 
-use veritar_core::Pages;
-use veritar_core::{Limits, to_u64, to_usize};
+use veritar_core::{Limits, Pages, to_u64, to_usize};
 
 use super::freelist::Freelist;
 use super::meta::{self, Meta, MetaError};

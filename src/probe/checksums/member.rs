@@ -2,8 +2,7 @@
 
 use std::sync::Arc;
 
-use veritar_core::ChecksumAlgorithm;
-use veritar_core::known_size;
+use veritar_core::{ChecksumAlgorithm, known_size};
 use veritar_io::{ChecksumAlgorithms, ChecksumHasher};
 
 use super::FileTable;

@@ -16,8 +16,7 @@ mod manifest;
 mod name;
 
 use veritar_core::code::{self, Severity};
-use veritar_core::keep_head;
-use veritar_core::{base_name, hex};
+use veritar_core::{base_name, hex, keep_head};
 use veritar_io::Sha1;
 
 use crate::evidence::{Definition, Evidence, Reference};

@@ -13,9 +13,8 @@ mod kubernetes;
 mod revisions;
 mod trailer;
 
-use veritar_core::Area;
 use veritar_core::known::{probed, rule_set};
-use veritar_core::{code, to_u64};
+use veritar_core::{Area, code, to_u64};
 
 use crate::bbolt::{Database, DatabaseReader, TrackedNames, check_database};
 use crate::evidence::Evidence;

@@ -2,8 +2,7 @@
 //! no use for that, because it covers the compressed bytes. The probes here therefore hash the content themselves.
 
 use flate2::{Decompress, FlushDecompress, Status};
-use veritar_core::hold_back;
-use veritar_core::{code, to_usize};
+use veritar_core::{code, hold_back, to_usize};
 use veritar_io::Sha256;
 use weezl::LzwStatus;
 

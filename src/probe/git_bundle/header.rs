@@ -5,8 +5,7 @@
 
 use std::collections::HashMap;
 
-use veritar_core::keep_head;
-use veritar_core::{ChecksumAlgorithm, bytes_from_hex, code, escaped_short, to_u64};
+use veritar_core::{ChecksumAlgorithm, bytes_from_hex, code, escaped_short, keep_head, to_u64};
 
 use super::damaged;
 use crate::result::ContentFault;

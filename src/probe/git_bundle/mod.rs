@@ -17,10 +17,9 @@ mod header;
 mod objects;
 mod pack;
 
-use veritar_core::Area;
 use veritar_core::code::{self, Severity};
 use veritar_core::known::rule_set;
-use veritar_core::{SkippedCheck, hex};
+use veritar_core::{Area, SkippedCheck, hex};
 
 use crate::evidence::{Definition, Evidence, Reference};
 use crate::kind::{DatabaseFormat, Probe, ProbeKind};

@@ -1,7 +1,6 @@
 //! The pack of a bundle: a header, compressed objects, and a checksum of both (gitformat-pack(5)).
 
-use veritar_core::{ChecksumAlgorithm, to_u64};
-use veritar_core::{hold_back, keep_head};
+use veritar_core::{ChecksumAlgorithm, hold_back, keep_head, to_u64};
 use veritar_io::{ChecksumAlgorithms, ChecksumHasher};
 
 use super::damaged;

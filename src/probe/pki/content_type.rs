@@ -5,8 +5,9 @@
 
 use veritar_core::escaped_short;
 
-use super::der::constructed_field;
-use super::der::{BIT_STRING, DerReader, GENERALIZED_TIME, INTEGER, OCTET_STRING, OID, SEQUENCE, UTC_TIME};
+use super::der::{
+    BIT_STRING, DerReader, GENERALIZED_TIME, INTEGER, OCTET_STRING, OID, SEQUENCE, UTC_TIME, constructed_field,
+};
 use super::oid;
 
 /// The tag of the version in a certificate, and of the attributes in a certificate request.

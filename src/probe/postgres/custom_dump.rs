@@ -14,11 +14,9 @@
 use std::collections::BTreeMap;
 
 use memchr::memmem;
-use veritar_core::Area;
-use veritar_core::Utf8Check;
 use veritar_core::code::{self, Severity};
 use veritar_core::known::rule_set;
-use veritar_core::{TableSize, TableSizes, escaped_short, to_u64, to_usize};
+use veritar_core::{Area, TableSize, TableSizes, Utf8Check, escaped_short, to_u64, to_usize};
 use veritar_envelope::LineEndingCounts;
 
 use super::dump_head::{DumpHeader, FORMAT_CUSTOM, Fields, TocEntry};

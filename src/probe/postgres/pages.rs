@@ -3,8 +3,7 @@
 //!
 //! The system tables list a server's databases and tables. Their rows later show which files a backup must have.
 
-use veritar_core::Pages;
-use veritar_core::{base_name, bytes_at, code, parent_path, to_u64};
+use veritar_core::{Pages, base_name, bytes_at, code, parent_path, to_u64};
 
 use super::catalog::CatalogReader;
 use super::data_file::DataFile;

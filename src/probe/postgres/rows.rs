@@ -2,8 +2,7 @@
 //! (`src/bin/pg_dump/pg_dump.c`). The file holds either rows in the format of `COPY`, or `INSERT` statements.
 
 use veritar_core::code::{self, Code};
-use veritar_core::to_u64;
-use veritar_core::{keep_head, keep_tail};
+use veritar_core::{keep_head, keep_tail, to_u64};
 
 use super::CopyRows;
 use crate::kind::{Probe, ProbeKind};

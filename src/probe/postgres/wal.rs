@@ -11,8 +11,7 @@
 //! *position* or *address* is an offset in that stream. A *timeline* numbers one branch of its history, and increases
 //! with each recovery.
 
-use veritar_core::Pages;
-use veritar_core::{base_name, bytes_at, code, escaped_short, le_u32, to_u64, to_usize};
+use veritar_core::{Pages, base_name, bytes_at, code, escaped_short, le_u32, to_u64, to_usize};
 
 use super::wal_chain::{OpenRecord, RecordChain, RecordTail};
 use super::{lsn, segment_name};

@@ -7,8 +7,7 @@
 //! The WAL is PostgreSQL's write-ahead log, a *segment* is one of its files, and a *position* is an offset in the whole
 //! log.
 
-use veritar_core::keep_head;
-use veritar_core::{bytes_at, to_u64, to_usize};
+use veritar_core::{bytes_at, keep_head, to_u64, to_usize};
 
 use super::lsn;
 use crate::crc32c;

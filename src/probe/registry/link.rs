@@ -5,8 +5,7 @@
 //! parts of an image.
 
 use veritar_core::code::{self, Severity};
-use veritar_core::keep_head;
-use veritar_core::{escaped, to_u64};
+use veritar_core::{escaped, keep_head, to_u64};
 
 use super::path::{LinkKind, LinkPath, parse_digest, storage_root};
 use crate::evidence::{Definition, Evidence, Reference};

@@ -40,11 +40,9 @@ mod utf16;
 mod values;
 
 use veritar_archive::{SQL_HEAD_BYTES, SqlEngine, SqlProgram, detect_sql_dump};
-use veritar_core::Area;
 use veritar_core::code::{self, Severity};
 use veritar_core::known::rule_set;
-use veritar_core::{Utf8Check, keep_tail};
-use veritar_core::{escaped, to_u64};
+use veritar_core::{Area, Utf8Check, escaped, keep_tail, to_u64};
 
 use crate::kind::{DatabaseFormat, Probe, ProbeKind, ProbeSettings};
 use crate::result::{ContentFault, ProbeResult, SqlTraits};

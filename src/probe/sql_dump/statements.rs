@@ -9,8 +9,7 @@
 
 use memchr::{memchr, memchr2, memchr3};
 use veritar_archive::SqlProgram;
-use veritar_core::keep_head;
-use veritar_core::to_u64;
+use veritar_core::{keep_head, to_u64};
 
 use super::comments::Comment;
 use super::copy::{CopyReader, RowsEnd};

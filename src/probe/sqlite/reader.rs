@@ -4,8 +4,7 @@
 //! kinds of page hold no data: the pages of the *pointer map*, which records the parent of each page, and the *lock
 //! page* at 1 GiB, which SQLite reserves for file locks.
 
-use veritar_core::Pages;
-use veritar_core::{Limits, be_u32, to_u64, to_usize};
+use veritar_core::{Limits, Pages, be_u32, to_u64, to_usize};
 
 use super::header::{self, DatabaseHeader, HeaderError, MAP_ENTRY_BYTES};
 use super::log::DatabaseLog;

@@ -7,8 +7,7 @@
 
 use std::collections::BTreeMap;
 
-use veritar_core::Pages;
-use veritar_core::{be_u32, to_u64, to_usize};
+use veritar_core::{Pages, be_u32, to_u64, to_usize};
 
 use super::log::{DatabaseLog, LogKind, LogTooLarge};
 

@@ -2,8 +2,7 @@
 
 use std::io::{self, Write};
 
-use veritar_core::escaped_short;
-use veritar_core::keep_tail;
+use veritar_core::{escaped_short, keep_tail};
 
 /// A longer line is truncated.
 const MAX_LINE_BYTES: usize = 16 << 10;

@@ -29,11 +29,10 @@ use veritar_verify::Outcome;
 
 use super::confinement::{Scratch, Watch};
 use super::extract::{ExtractError, extract_files};
-use super::mysql;
 use super::postgres::{self, Dump};
 use super::source::Source;
 use super::sqlite::{self, Integrity};
-use super::{Failure, Rehearsal, RehearsalContext, VerifiedBackup, not_possible};
+use super::{Failure, Rehearsal, RehearsalContext, VerifiedBackup, mysql, not_possible};
 use steps::Workplace;
 use survey::{Candidate, Survey, Wanted, is_named_like_dump};
 

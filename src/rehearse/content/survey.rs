@@ -11,8 +11,7 @@ use veritar_archive::{
     ContentKind, ContentOrigin, ExpectedContent, FileName, HEAD_BYTES, MemberAction, SingleFile, Sink, SqlEngine,
     classify,
 };
-use veritar_core::keep_head;
-use veritar_core::{Entry, normalized, split_path, to_u64, to_usize};
+use veritar_core::{Entry, keep_head, normalized, split_path, to_u64, to_usize};
 use veritar_io::Chunk;
 use veritar_probe::DumpVersions;
 use veritar_steps::SQLITE_LOGS;

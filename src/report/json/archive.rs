@@ -13,10 +13,9 @@ use std::time::Duration;
 use jiff::Timestamp;
 use serde::Deserialize;
 use serde::de::IgnoredAny;
-use veritar_core::GivenDigest;
 use veritar_core::code::{Code, Severity};
-use veritar_core::hex;
 use veritar_core::known::capture;
+use veritar_core::{GivenDigest, hex};
 use veritar_history::document::{
     Accounts, ArchiveRecord, Compared, ContentChecks, Coverage, Finding, Inventory, Report, Rule, SecretMember,
     Secrets, Skipped, TextOrBytes, Tool, UnlistedFindings,

@@ -105,8 +105,7 @@ mod tests {
 
     use crate::listing::{ListedMemberResult, ListingFormat};
     use veritar_core::{Attribute, Entry, EntryKind, Timestamp};
-    use veritar_verify::{Digests, HashAlgorithms};
-    use veritar_verify::{is_jsonl, read_jsonl};
+    use veritar_verify::{Digests, HashAlgorithms, is_jsonl, read_jsonl};
 
     #[test]
     fn written_members_are_read_again() {

@@ -445,9 +445,7 @@ mod tests {
     use super::*;
     use crate::ListingFormat;
     use veritar_archive::WorkerPool;
-    use veritar_core::EntryKind;
-    use veritar_core::Location;
-    use veritar_core::code;
+    use veritar_core::{EntryKind, Location, code};
     use veritar_verify::HashAlgorithms;
 
     fn entry(kind: EntryKind, stored_size: u64) -> Entry<'static> {

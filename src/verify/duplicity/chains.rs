@@ -13,8 +13,7 @@ use veritar_probe::DuplicityRole;
 
 use super::{parse, seconds};
 use crate::error::Error;
-use crate::verdict::outcome::Outcome;
-use crate::verdict::outcome::Verdict;
+use crate::verdict::outcome::{Outcome, Verdict};
 
 /// A set is read again after this many seconds, because storage can decay.
 const MAX_AGE: u64 = 7 * 24 * 3600;

@@ -4,8 +4,7 @@
 //! entry, and `deleted/PATH` for whatever is gone. A signature has a checksum for each block, which gives the size of
 //! the file to within one block.
 
-use veritar_core::keep_head;
-use veritar_core::{Entry, clipped_path};
+use veritar_core::{Entry, clipped_path, keep_head};
 
 /// The lists of one chain take at most this much memory. That is enough for over half a million files.
 pub(super) const MAX_BYTES: usize = 32 << 20;

@@ -7,8 +7,7 @@
 use std::cmp::Ordering;
 use std::collections::HashMap;
 
-use veritar_core::keep_head;
-use veritar_core::{Entry, EntryKind, Finding, Location, code, counted, escaped_short, normalized};
+use veritar_core::{Entry, EntryKind, Finding, Location, code, counted, escaped_short, keep_head, normalized};
 
 /// The memory that is charged for a remembered path, in addition to its length.
 const PATH_BYTES: usize = 96;

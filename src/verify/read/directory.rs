@@ -14,8 +14,7 @@ use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
 use veritar_archive::{ChangedFile, PackError, PackOptions, PackSummary, PathSelector, pack_all};
-use veritar_core::code;
-use veritar_core::{Finding, Location, escaped, normalized};
+use veritar_core::{Finding, Location, code, escaped, normalized};
 use veritar_history::VerifiedSets;
 use veritar_io::{ArchivePath, Child};
 use veritar_rule::{BackupDirectory, RuleSet, built_in_rules};

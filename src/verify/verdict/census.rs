@@ -1,9 +1,9 @@
 //! Passes the members of an archive, and what the probes have counted in them, to the census.
 
-use veritar_core::keep_head;
 use veritar_core::known::probed;
 use veritar_core::{
-    Entry, EntryKind, HashIndex, KeyHash, TableSize, TableSizes, base_name, clipped_path, known_size, normalized,
+    Entry, EntryKind, HashIndex, KeyHash, TableSize, TableSizes, base_name, clipped_path, keep_head, known_size,
+    normalized,
 };
 use veritar_history::{Census, CensusTaker, DatabaseSize, Facts, SCRAMBLED_TEST_BYTES, Unreadable, is_scrambled};
 use veritar_probe::{ProbeResult, has_rows};

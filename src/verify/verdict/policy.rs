@@ -3,9 +3,8 @@
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
-use veritar_core::Policy;
 use veritar_core::code::{self, Code, Severity};
-use veritar_core::{Area, Finding};
+use veritar_core::{Area, Finding, Policy};
 use veritar_rule::RuleSet;
 
 use crate::severity_overrides::SeverityOverrides;

@@ -2,9 +2,8 @@
 
 use std::collections::BTreeSet;
 
-use support::programs;
-use support::root;
 use support::shell::Shell;
+use support::{programs, root};
 
 /// It begins with a dash, and has quotes, a variable, a pattern and a line feed.
 const AWKWARD_DIRECTORY: &str = r#"$'-it\'s "a" `dir` $HOME (1)! *\nx'"#;

@@ -1,8 +1,7 @@
 //! A verdict says no more than the evidence supports.
 
-use support::programs;
 use support::shell::Shell;
-use support::{passphrase, root};
+use support::{passphrase, programs, root};
 use veritar_testkit::encrypt;
 
 #[test]

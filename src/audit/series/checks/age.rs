@@ -9,8 +9,7 @@ use veritar_core::human_duration;
 use veritar_history::judgement::AgeFault;
 use veritar_history::{AgeLimit, AgeOrigin, SeriesTable, TimeSource, date_in};
 
-use super::SeriesFinding;
-use super::{Backup, Checks, Condition, Recent, explained, finding, runs};
+use super::{Backup, Checks, Condition, Recent, SeriesFinding, explained, finding, runs};
 use crate::readiness::MAX_REPEATED;
 use crate::record::DATED_BY_CONTENT;
 use crate::series::stale;

@@ -12,8 +12,7 @@ use veritar_rule::{ARCHIVE_ONLY, RuleSelection, find_built_in};
 
 use super::args::CommonArgs;
 use super::parse_command;
-use crate::cli::args::secrets;
-use crate::cli::args::values;
+use crate::cli::args::{secrets, values};
 use crate::cli::terminal::exit::CliError;
 
 /// The usage that clap generates is wider than 80 columns.

@@ -9,8 +9,7 @@ use veritar_core::escaped_path;
 
 use super::args::CommonArgs;
 use super::docker_client;
-use crate::cli::args::values;
-use crate::cli::args::{files, secrets};
+use crate::cli::args::{files, secrets, values};
 use crate::cli::terminal::exit::CliError;
 
 /// The maximum size of a file with CA certificates.

@@ -9,8 +9,7 @@ use veritar_backup::{Product, TrustedCas, UcpApi, UcpApiOptions, UcpApiTiming};
 use veritar_core::{Secret, escaped_path};
 
 use super::args::CommonArgs;
-use crate::cli::args::values;
-use crate::cli::args::{files, options, secrets};
+use crate::cli::args::{files, options, secrets, values};
 use crate::cli::terminal::exit::CliError;
 
 /// The usage that clap generates is wider than 80 columns.

@@ -14,8 +14,7 @@ use std::rc::Rc;
 use std::sync::Arc;
 
 use clap::{Args as ClapArgs, ValueEnum, ValueHint};
-use veritar_audit::BatchProgress;
-use veritar_audit::CatalogEntry;
+use veritar_audit::{BatchProgress, CatalogEntry};
 use veritar_core::{ArchiveCondition, Entry};
 use veritar_history::SharedDirectory;
 use veritar_io::ArchivePath;

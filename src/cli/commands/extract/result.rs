@@ -1,7 +1,6 @@
 //! Derives the status and the exit code of `veritar extract`, which all output formats share.
 
-use veritar_core::code;
-use veritar_core::{Condition, Finding};
+use veritar_core::{Condition, Finding, code};
 use veritar_history::document::Overall;
 use veritar_verify::document::ExtractionStatus;
 use veritar_verify::{

@@ -6,10 +6,9 @@ use std::ops::ControlFlow;
 use std::sync::Arc;
 
 use veritar_audit::CatalogEntry;
-use veritar_core::SharedSecrets;
 use veritar_core::{
-    ArchiveCondition, Charset, CharsetGuesser, Entry, EntryKind, KnownSecrets, inner_archive_splits, known_size,
-    normalized,
+    ArchiveCondition, Charset, CharsetGuesser, Entry, EntryKind, KnownSecrets, SharedSecrets, inner_archive_splits,
+    known_size, normalized,
 };
 use veritar_history::SharedDirectory;
 use veritar_io::ArchivePath;

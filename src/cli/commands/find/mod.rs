@@ -16,8 +16,7 @@ use std::time::{Duration, Instant};
 use clap::builder::TypedValueParser as _;
 use clap::{Args as ClapArgs, ValueEnum, ValueHint};
 use veritar_audit::for_each_archive;
-use veritar_core::SharedSecrets;
-use veritar_core::{ArchiveCondition, counted_as, escaped_message, escaped_short};
+use veritar_core::{ArchiveCondition, SharedSecrets, counted_as, escaped_message, escaped_short};
 use veritar_io::ArchivePath;
 use veritar_report::{FoundMember, TextWriter as _, listed_name, write_found, write_found_document, write_found_lines};
 use veritar_verify::{

@@ -3,9 +3,7 @@
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
-use veritar_audit::BatchProgress;
-use veritar_audit::{BackupCollection, NewestChain, is_named_like_cluster_backup};
-use veritar_audit::{Batch, Verified};
+use veritar_audit::{BackupCollection, Batch, BatchProgress, NewestChain, Verified, is_named_like_cluster_backup};
 use veritar_history::document::ArchiveRecord;
 use veritar_io::ArchivePath;
 use veritar_report::{ArchiveReport, archive_record};

@@ -11,11 +11,9 @@ use std::time::Duration;
 
 use clap::{Args as ClapArgs, ValueHint};
 use jiff::Timestamp;
-use veritar_audit::Batch;
-use veritar_audit::Verified;
 use veritar_audit::{
-    AuditOptions, BackupCollection, NewestChain, StatedChecks, history_error, include_failed_backups, is_alarming,
-    read_rehearsals,
+    AuditOptions, BackupCollection, Batch, NewestChain, StatedChecks, Verified, history_error, include_failed_backups,
+    is_alarming, read_rehearsals,
 };
 use veritar_core::known::rule_set;
 use veritar_core::{code, escaped, escaped_path, human_duration};

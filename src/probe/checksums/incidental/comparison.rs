@@ -126,7 +126,6 @@ impl<'c, 'a> Comparison<'c, 'a> {
     fn report_not_found(&self, located: &LocatedList<'_>, not_found: &Tally, faults: &mut Faults) {
         let Some(first) = &not_found.first else { return };
         let listed_count = located.list.files.len().saturating_add(located.list.absolute.len());
-        // Earlier releases read the number of absent files from these words.
         let subject = format!("{} of {listed_count} listed files, such as {first},", not_found.count);
 
         let reason = match self.absence {

@@ -1,8 +1,7 @@
 //! Splits SQL into words, symbols, strings and comments.
 
 use memchr::{memchr, memchr2};
-use veritar_core::keep_head;
-use veritar_core::to_u64;
+use veritar_core::{keep_head, to_u64};
 
 use super::Script;
 use super::statement::{Next, Statements};

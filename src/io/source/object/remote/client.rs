@@ -23,12 +23,11 @@ use tokio::time::timeout;
 use tracing::debug;
 
 use super::error::{IncompleteList, NoConditionalWrites, element, explained};
-use super::key;
 use super::outage::{MAX_SILENCE, Outages};
 use super::profile::Profile;
-use super::sending;
 use super::settings::variable;
 use super::url::Scheme;
+use super::{key, sending};
 use crate::http::{self, Trust, USER_AGENT};
 
 /// A request is retried after this long without progress.
