@@ -189,7 +189,7 @@ fn promise_of_plain_name(name: &[u8]) -> ExpectedContent {
     if name == b"-" {
         return ExpectedContent::Hint;
     }
-    if name.eq_ignore_ascii_case(b"snapshot.db") || name.starts_with(b"etcd-snapshot") {
+    if name.eq_ignore_ascii_case(b"snapshot.db") || is_named_like_etcd_snapshot(name) {
         return ExpectedContent::Dump;
     }
     let Some((stem, suffix)) = split_suffix(without_rotation(name)) else {
@@ -205,6 +205,14 @@ fn promise_of_plain_name(name: &[u8]) -> ExpectedContent {
         None if is_one_of(suffix, DOCUMENT_SUFFIXES) => ExpectedContent::Document,
         _ => ExpectedContent::Nothing,
     }
+}
+
+/// The script, the unit and the log of the job that takes a snapshot begin like the snapshot, but have another suffix.
+fn is_named_like_etcd_snapshot(name: &[u8]) -> bool {
+    let is_other_kind = |suffix: &[u8]| {
+        suffix.iter().all(u8::is_ascii_alphabetic) && role_of(suffix).is_none() && !suffix.starts_with(b"snap")
+    };
+    name.starts_with(b"etcd-snapshot") && !split_suffix(name).is_some_and(|(_, suffix)| is_other_kind(suffix))
 }
 
 /// Returns the promise of a backup whose name ends in a suffix such as `.zstd`. Stored names keep such a suffix, so

@@ -1075,6 +1075,27 @@ fn deployments_that_are_only_named_like_those_of_harbor_pass() {
 }
 
 #[test]
+fn the_files_of_a_job_are_not_taken_for_the_snapshot_that_it_takes() {
+    let text = b"#!/bin/sh\netcdctl snapshot save /backups/etcd-snapshot-$(date +%s)\n";
+    let job_files = ["sh", "service", "timer", "yaml", "log"].map(|suffix| format!("etcd-snapshot.{suffix}"));
+    let with_job_files = |mut members: Vec<Member>| {
+        for name in &job_files {
+            add(&mut members, name, text);
+        }
+        members
+    };
+    assert_eq!(above_info(&verify(&with_job_files(Vec::new()))), [("rules/none-fit", None)]);
+
+    for ending in ["", "-node1-1631549510", "-2026-12-01", "-20261201T0304Z", ".db", ".snap", "-latest"] {
+        let mut members = containers::etcd_snapshot();
+        rename(&mut members, "-node1-1631549510", ending);
+        assert_eq!(verify(&with_job_files(members.clone())).verdict, Verdict::Pass, "{ending}");
+        damage_snapshot(&mut members);
+        assert_eq!(verify(&with_job_files(members)).verdict, Verdict::Fail, "{ending}");
+    }
+}
+
+#[test]
 fn attribute_files_of_macos_are_not_taken_for_blobs() {
     let mut members = containers::oci_layout();
     add(&mut members, &format!("blobs/sha256/._{}", "0".repeat(64)), b"Mac OS X");
