@@ -72,7 +72,7 @@ fn outcome(source: Box<dyn Source>, file: &[u8], threads: usize) -> Outcome {
 
 /// Writes all reports. Text from the archive must be escaped in them.
 fn check_reports(outcome: Outcome) {
-    let results = [ArchiveReport::Outcome(Box::new(outcome.into()))];
+    let results = [ArchiveReport::Outcome(Box::new(outcome))];
     let mut text = Vec::new();
     write_text(&mut text, &results, true).expect("memory can be written");
     let text = String::from_utf8(text).expect("reports are text");

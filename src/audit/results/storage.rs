@@ -28,6 +28,8 @@ const LIST_REUSE_FACTOR: u32 = 20;
 
 /// The bit of a directory's mode that lets all users create files in it.
 const WRITABLE_BY_ALL: u32 = 0o002;
+/// The mode of a directory that only its owner can use.
+const PRIVATE_DIRECTORY_MODE: u32 = 0o700;
 
 /// A partial file is abandoned if it has not changed for this long.
 const MAX_IDLE_TIME: Duration = Duration::from_secs(24 * 60 * 60);
@@ -108,7 +110,7 @@ fn create_private(directory: &Path) -> io::Result<()> {
     if let Some(parent) = directory.parent() {
         std::fs::create_dir_all(parent)?;
     }
-    std::fs::DirBuilder::new().recursive(true).mode(Mode::RWXU.as_raw_mode().into()).create(directory)
+    std::fs::DirBuilder::new().recursive(true).mode(PRIVATE_DIRECTORY_MODE).create(directory)
 }
 
 /// Creates a subdirectory for the same users as its parent. Otherwise, one command that root runs could lock out the

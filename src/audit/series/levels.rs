@@ -166,7 +166,7 @@ fn recorded_extent(
         // tar's snapshot file is better evidence than a name, and also tells exclusions from unchanged files.
         _ if chain.is_some_and(|chain| chain.snapshot.is_some()) => is_incremental_by_receipt,
         _ if facts.link == ChainLink::Incremental && chain.is_some_and(|chain| !chain.is_incremental) => false,
-        Some(Level::Full) if may_only_exclude_files(&facts) || accepts_exclusions(options) => false,
+        Some(Level::Full) if may_only_exclude_files(facts) || accepts_exclusions(options) => false,
         _ if facts.link == ChainLink::Incremental || is_incremental_by_receipt => true,
         // A listing does not show the files that tar was given by name.
         Some(Level::Incremental) if has_levels && member.dated.level == Some(Level::Incremental) => return None,

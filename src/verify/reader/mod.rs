@@ -435,7 +435,7 @@ impl ArchiveReader {
         (is_whole_file && is_plain && self.hashes | hashes == self.hashes).then(|| self.digests.clone())
     }
 
-    /// Offers to [read the archive again](crate::second_pass). If that is worthwhile, returns the secrets for it.
+    /// Offers to [read the archive again](crate::read::second_pass). If that is worthwhile, returns the secrets for it.
     pub(crate) fn offer_second_pass(&mut self) -> Option<KnownSecrets> {
         // These decoders are much slower than hashing, so there is little to gain and much to repeat.
         let is_slow = self.formats().iter().any(|format| format.is_slow_to_decode());

@@ -70,7 +70,7 @@ fn outcomes_match_the_expectations() {
         let (expected, outcome) = (expectation(&name), verify_file(&path, 2));
         assert_bytes_add_up(&name, &path, &outcome);
         let mut report = Vec::new();
-        let result = [ArchiveReport::Outcome(Box::new(outcome.clone().into()))];
+        let result = [ArchiveReport::Outcome(Box::new(outcome.clone()))];
         write_text(&mut report, &result, true).unwrap();
         let report = String::from_utf8(report).unwrap();
         let mut problem = |text: String| problems.push(format!("{name}: {text}"));

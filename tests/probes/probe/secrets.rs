@@ -157,7 +157,7 @@ fn reports_list_members_but_no_secrets() {
     let outcome = verify_source("keys", whole(&bytes), 1);
     assert_eq!((outcome.secrets.members, outcome.secrets.list.len()), (151, 100));
     assert_eq!(outcome, verify_source("keys", pieces(&bytes, &[513, 7]), 3));
-    let results = [ArchiveReport::Outcome(Box::new(outcome.into()))];
+    let results = [ArchiveReport::Outcome(Box::new(outcome))];
     let text = |verbose: bool| {
         let mut out = Vec::new();
         write_text(&mut out, &results, verbose).unwrap();

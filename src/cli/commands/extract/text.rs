@@ -153,7 +153,7 @@ fn write_not_extracted(out: &mut dyn TextWriter, attempt: &Attempt<'_>, extracti
     if attempt.args.verbose {
         write_text(out, &[ArchiveReport::Outcome(Box::new(innermost.clone()))], true)?;
     } else {
-        write_problems(out, &innermost)?;
+        write_problems(out, innermost)?;
     }
 
     let Advice { sentence, command } = Advice::after_failure(attempt, extraction);

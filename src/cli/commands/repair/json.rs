@@ -37,7 +37,7 @@ fn report(finished: &Finished<'_>) -> RepairReport {
     if let Ending::Limited(limit) = &finished.ending
         && !finished.damage.contains(limit)
     {
-        report.damage.push(limit.into());
+        report.damage.push(limit.as_ref().into());
     }
     let Ending::Written(written) = &finished.ending else { return report };
 

@@ -133,7 +133,7 @@ pub(crate) fn run(args: &RepairArgs) -> Result<Exit, CliError> {
         Repaired::Intact { is_checked } => Ending::Intact { is_checked },
         Repaired::Nothing => Ending::Nothing,
         Repaired::CannotEncrypt => Ending::CannotEncrypt,
-        Repaired::Limited(limit) => Ending::Limited(limit),
+        Repaired::Limited(limit) => Ending::Limited(Box::new(limit)),
         Repaired::Written { file, change, certainty } => {
             let mut outcome = verify_new_file(&file, args, &options, &mut secrets)?;
             // A salvaged archive is marked as unproved on purpose, so the mark does not count as an error.

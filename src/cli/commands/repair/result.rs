@@ -22,7 +22,7 @@ pub(super) enum Ending {
     Intact { is_checked: bool },
     Nothing,
     CannotEncrypt,
-    Limited(Finding),
+    Limited(Box<Finding>),
     Written(Box<WrittenFile>),
 }
 
