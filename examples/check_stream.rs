@@ -14,13 +14,20 @@ use std::sync::Arc;
 
 use veritar::{Archive, KnownSecrets, Limits, RuleSelection, Verdict, VerifyOptions};
 
-fn main() -> Result<ExitCode, Box<dyn Error>> {
+fn main() -> ExitCode {
     let arguments: Vec<_> = std::env::args_os().skip(1).collect();
     let [rules, target, program, rest @ ..] = &arguments[..] else {
-        return Err("usage: check_stream RULE_FILE ARCHIVE PROGRAM [ARGUMENT...]".into());
+        eprintln!("usage: check_stream RULE_FILE ARCHIVE PROGRAM [ARGUMENT...]");
+        return ExitCode::FAILURE;
     };
-    let verdict = back_up(Command::new(program).args(rest), rules.as_ref(), target.as_ref(), &mut io::stdout())?;
-    Ok(if verdict == Verdict::Pass { ExitCode::SUCCESS } else { ExitCode::FAILURE })
+    match back_up(Command::new(program).args(rest), rules.as_ref(), target.as_ref(), &mut io::stdout()) {
+        Ok(Verdict::Pass) => ExitCode::SUCCESS,
+        Ok(_) => ExitCode::FAILURE,
+        Err(error) => {
+            eprintln!("{error}");
+            ExitCode::FAILURE
+        }
+    }
 }
 
 /// Writes all that is read from `input` to `copy`.
@@ -32,7 +39,8 @@ struct Tee<R> {
 impl<R: Read> Read for Tee<R> {
     fn read(&mut self, buffer: &mut [u8]) -> io::Result<usize> {
         let count = self.input.read(buffer)?;
-        self.copy.write_all(&buffer[..count])?;
+        let written = self.copy.write_all(&buffer[..count]);
+        written.map_err(|error| io::Error::other(format!("its copy could not be written: {error}")))?;
         Ok(count)
     }
 }
@@ -60,12 +68,13 @@ pub(crate) fn back_up(
     for finding in &outcome.findings {
         let cause = if finding.policy.is_some() { "your rules" } else { "the archive" };
         writeln!(out, "{} {} (from {cause}): {}", finding.severity, finding.code.id, finding.message)?;
+        writeln!(out, "  {}", finding.fix())?;
+    }
+    // A program can fail after it has written a valid archive with only a part of the data.
+    if !status.success() {
+        return Err(format!("the program failed ({status}); its output is in {}", partial.display()).into());
     }
     if outcome.verdict == Verdict::Pass {
-        // A program can fail after it has written a valid archive with only a part of the data.
-        if !status.success() {
-            return Err(format!("the program failed ({status}); its output is in {}", partial.display()).into());
-        }
         file.sync_all()?;
         fs::rename(&partial, target)?;
     }

@@ -71,7 +71,7 @@ impl Finding {
         self.why.as_deref().unwrap_or(self.code.why)
     }
 
-    /// Returns the remedy, from the rule or else from the code.
+    /// Returns the advice on what to do, from the rule or else from the code.
     #[must_use]
     pub fn fix(&self) -> &str {
         self.fix.as_deref().unwrap_or(self.code.fix)
