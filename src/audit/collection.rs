@@ -70,7 +70,7 @@ pub struct AuditedBackups {
     pub packed: PackedRecords,
     /// The result of the search.
     pub found: FoundArchives,
-    /// The parts of the stored results that could not be read, each with the reason.
+    /// The stored results, failure reports and decisions that could not be read, each with the reason.
     pub unread_history: Vec<String>,
     /// The first failure to store a result.
     pub store_error: Option<io::Error>,
@@ -177,6 +177,7 @@ impl<'a> BackupCollection<'a> {
 
     fn try_audit(mut self, sources: &AuditSources<'_>) -> io::Result<AuditedBackups> {
         let mut records = self.existing_records(sources)?;
+        let unread_runs = add_receipts(&mut records, &self.found);
         let mut gone = GoneBackups::default();
         let mut forgettable = BTreeMap::new();
         if let Some(results) = sources.results {
@@ -214,6 +215,7 @@ impl<'a> BackupCollection<'a> {
 
         packed.unpack_selected(&audit, &mut records)?;
         audit.add_unread(found.errors.iter().map(|(path, error)| format!("{path}: {error}")));
+        gone.unread.extend(unread_runs);
         audit.add_unread(gone.unread.iter().cloned());
         Ok(AuditedBackups { audit, records, packed, found, unread_history: gone.unread, store_error })
     }
@@ -236,7 +238,6 @@ impl<'a> BackupCollection<'a> {
             let packed_record = self.packed.pack(record);
             records.push(self.packed.push(packed_record)?);
         }
-        add_receipts(&mut records, &self.found);
         Ok(records)
     }
 

@@ -37,17 +37,19 @@ fn read_receipt(archive: &ArchivePath) -> Option<Receipt> {
 
 /// Reads the receipt of each archive, and applies the user's decisions about series, such as that one has ended.
 pub fn read_receipts(archives: &[ArchivePath]) -> Vec<Option<ReceiptSummary>> {
-    read_with_missing(archives, archives.len(), &[])
+    read_with_missing(archives, archives.len(), &[], &mut Vec::new())
 }
 
 /// Like [`read_receipts`], if only the first `existing` archives are there, and the others have left their receipts.
-/// `failure_reports` are those of the runs that have left no archive.
+/// `failure_reports` are those of the runs that have left no archive. A report or a file of decisions that cannot be
+/// parsed is added to `unread`, with the reason.
 fn read_with_missing(
     archives: &[ArchivePath],
     existing: usize,
     failure_reports: &[ArchivePath],
+    unread: &mut Vec<String>,
 ) -> Vec<Option<ReceiptSummary>> {
-    let failures = read_failures(failure_reports);
+    let mut reports = read_failures(failure_reports);
     // Without a box, each archive would take over 2 KB here even if it has no receipt.
     let receipts = map_in_parallel(archives, PARALLEL_REQUESTS, |archive| read_receipt(archive).map(Box::new));
 
@@ -60,13 +62,22 @@ fn read_with_missing(
 
     let mut summaries = vec![None; existing];
     for (directory, receipts) in by_directory {
-        let failures = failures.get(&directory).map_or(&[][..], Vec::as_slice);
+        let mut failures = Vec::new();
+        for report in reports.remove(&directory).unwrap_or_default() {
+            match report {
+                Ok(failure) => failures.push(*failure),
+                Err(reason) => unread.push(reason),
+            }
+        }
         let Some(archive) = receipts.first().and_then(|(_, index)| archives.get(*index)) else { continue };
-        let decisions = read_decisions(archive);
+        let decisions = read_decisions(archive).unwrap_or_else(|reason| {
+            unread.push(reason);
+            SeriesDecisions::default()
+        });
         let all_series = decisions.form_series(receipts);
         for (id, series) in &all_series {
             let name = name_of_series(id, all_series.keys());
-            for (index, summary) in summarize_series(series, existing, failures, id, &decisions) {
+            for (index, summary) in summarize_series(series, existing, &failures, id, &decisions) {
                 summaries[index] = Some(ReceiptSummary { series: name.clone(), ..summary });
             }
         }
@@ -126,17 +137,20 @@ fn summarize_series(
     summaries
 }
 
-/// Reads the reports on failed runs, and groups them by directory. `veritar status` names those that are invalid.
-fn read_failures(reports: &[ArchivePath]) -> BTreeMap<String, Vec<Receipt>> {
+/// Reads the reports on failed runs, and groups them by directory. An error names the report.
+fn read_failures(reports: &[ArchivePath]) -> BTreeMap<String, Vec<Result<Box<Receipt>, String>>> {
     let read = |report: &ArchivePath| {
-        let mut failure: Receipt = veritar_history::load(&read_sidecar(report, report.file_name()?)?).ok()?;
-        failure.report = None;
-        Some(Box::new(failure))
+        Some(match veritar_history::load::<Receipt>(&read_sidecar(report, report.file_name()?)?) {
+            Ok(mut failure) => {
+                failure.report = None;
+                Ok(Box::new(failure))
+            }
+            Err(error) => Err(format!("{}, the report on a failed run: {error}", report.name())),
+        })
     };
-    let mut by_directory = BTreeMap::<String, Vec<Receipt>>::new();
+    let mut by_directory = BTreeMap::<String, Vec<_>>::new();
     for (report, failure) in reports.iter().zip(map_in_parallel(reports, PARALLEL_REQUESTS, read)) {
-        let directory = parent_path_str(&report.name()).to_owned();
-        by_directory.entry(directory).or_default().extend(failure.map(|failure| *failure));
+        by_directory.entry(parent_path_str(&report.name()).to_owned()).or_default().extend(failure);
     }
     by_directory
 }
@@ -154,10 +168,13 @@ fn is_failure_after(failure: &Receipt, success: &Receipt, decisions: &SeriesDeci
     is_of_series && is_of_job && failure.is_after(success) && !decisions.has_ended(success)
 }
 
-/// Reads the user's decisions about the series in the directory of an archive. A damaged file is ignored here, because
-/// `veritar status` reports it.
-fn read_decisions(archive: &ArchivePath) -> SeriesDecisions {
-    SeriesDecisions::load(|name| Ok(read_sidecar(archive, name)), |_, _| ()).unwrap_or_default()
+/// Reads the user's decisions about the series in the directory of an archive. An error names the file.
+fn read_decisions(archive: &ArchivePath) -> Result<SeriesDecisions, String> {
+    let invalid = |name: &str, error| {
+        let path = archive.with_file_name(name).map_or_else(|| name.to_owned(), |file| file.name());
+        format!("{path}: {error}")
+    };
+    SeriesDecisions::load(|name| Ok(read_sidecar(archive, name)), invalid)
 }
 
 /// Reads the file `name` in the directory of an archive.
@@ -220,7 +237,7 @@ pub(crate) fn ended_and_deleted(records: &[ArchiveRecord]) -> BTreeSet<String> {
     let mut by_directory = BTreeMap::<&str, SeriesDecisions>::new();
     let mut ended = BTreeSet::new();
     for record in records.iter().filter(|record| record.is_deleted) {
-        let read = || read_decisions(&ArchivePath::from_report_source(record.path()));
+        let read = || read_decisions(&ArchivePath::from_report_source(record.path())).unwrap_or_default();
         let decisions = by_directory.entry(record.directory()).or_insert_with(read);
         let name = format!("-{}", record.file_name());
         let is_of = |series: &str| {
@@ -244,17 +261,17 @@ pub(crate) fn ended_and_rejected(skipped: &[SkippedFile]) -> BTreeSet<String> {
         let archive = ArchivePath::from_report_source(&file.path);
         let report: Receipt =
             veritar_history::load(&read_sidecar(&archive, &format!("{}.json", archive.file_name()?))?).ok()?;
-        Some(read_decisions(&archive).has_ended(&report))
+        Some(read_decisions(&archive).ok()?.has_ended(&report))
     };
     let rejected = skipped.iter().filter(|file| name_before_rejection(&file.path).is_some());
     rejected.filter(|file| has_ended(file) == Some(true)).map(|file| file.path.clone()).collect()
 }
 
-/// Adds the receipts to the records.
+/// Adds the receipts to the records. Returns the failure reports and decisions that cannot be parsed, with the reasons.
 ///
 /// For an object store, a path that the search has `found` remembers the listing of its directory. Reusing it saves the
 /// request that asks whether a receipt exists.
-pub(crate) fn add_receipts(records: &mut [ArchiveRecord], found: &FoundArchives) {
+pub(crate) fn add_receipts(records: &mut [ArchiveRecord], found: &FoundArchives) -> Vec<String> {
     let missing = found.with_only_receipt.iter().filter(|archive| !archive.exists()).cloned();
     let by_name: BTreeMap<String, &ArchivePath> = found.paths.iter().map(|path| (path.name(), path)).collect();
     let path = |record: &ArchiveRecord| match by_name.get(&record.source) {
@@ -262,12 +279,14 @@ pub(crate) fn add_receipts(records: &mut [ArchiveRecord], found: &FoundArchives)
         None => ArchivePath::from_report_source(&record.source),
     };
     let paths: Vec<ArchivePath> = records.iter().map(path).chain(missing).collect();
-    let receipts = read_with_missing(&paths, records.len(), &found.failure_reports);
+    let mut unread = Vec::new();
+    let receipts = read_with_missing(&paths, records.len(), &found.failure_reports, &mut unread);
     for (record, receipt) in records.iter_mut().zip(receipts) {
         if receipt.is_some() {
             record.receipt = receipt;
         }
     }
+    unread
 }
 
 /// Removes the archives that `veritar backup` rejected (`NAME.failed` or `NAME.failed.N`), unless the user named them.

@@ -37,6 +37,30 @@ fn receipts() {
 }
 
 #[test]
+fn reports_on_failed_runs() {
+    let shell = Shell::new(
+        "mkdir site b; seq 9000 > site/data
+        veritar backup command --name site --to b --unencrypted -q -- tar cf - site
+        ! veritar backup command --name site --to b --unencrypted -q -- false",
+    );
+    assert_refused(&shell, "b/*.failed.json", "schema", &["status b", "audit b"]);
+
+    // A damaged report must not hide the failure either.
+    shell.ok("truncate -s 100 b/*.failed.json");
+    shell.fails("veritar status b", 4, &[]);
+    shell.fails("veritar audit b", 4, &[".failed.json"]);
+}
+
+#[test]
+fn decisions() {
+    for file in ["b/.veritar-series.json", "b/.veritar-accepted.json", "b/.veritar-archives.json"] {
+        let shell = site();
+        shell.write(file, br#"{"schema": 1}"#);
+        assert_refused(&shell, file, "schema", &["status b", "prune b --keep-last 1", "audit b"]);
+    }
+}
+
+#[test]
 fn reports_and_audits() {
     for command in ["verify $(ls b/*.zst | tail -n 1)", "audit b"] {
         let shell = site();

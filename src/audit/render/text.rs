@@ -91,7 +91,7 @@ pub fn write_audit_with(
     write_series(out, audit, records, options)?;
 
     for unread in &audit.unread {
-        writeln!(out, "  failed to read {}; its archives were not audited", escaped_message(unread))?;
+        writeln!(out, "  failed to read {}; the audit lacks what it holds", escaped_message(unread))?;
     }
     write_unverified(out, records)?;
     write_unidentified(out, audit, records)?;

@@ -7,6 +7,7 @@ use std::collections::BTreeSet;
 use std::io;
 
 use jiff::Timestamp;
+use veritar_history::LoadError;
 use veritar_history::document::{MAX_RECEIPT_BYTES, Receipt, SeriesDecisions, SeriesId};
 use veritar_io::store::FileState;
 
@@ -20,8 +21,8 @@ pub(super) fn parse(archive: &str, json: &[u8]) -> Result<Receipt, String> {
         return Err(format!("its receipt has {} bytes, but the limit is {MAX_RECEIPT_BYTES}", json.len()));
     }
     let mut receipt = veritar_history::load::<Receipt>(json).map_err(|error| match error {
-        veritar_history::LoadError::Later(_) => format!("its receipt cannot be used: {error}"),
-        veritar_history::LoadError::Invalid(_) => format!("its receipt is invalid: {error}"),
+        LoadError::Later(_) => format!("its receipt cannot be used: {error}"),
+        LoadError::Invalid(_) => format!("its receipt is invalid: {error}"),
     })?;
     if receipt.archive != archive {
         return Err("its receipt is for another archive".to_owned());
@@ -39,7 +40,12 @@ pub(super) fn parse(archive: &str, json: &[u8]) -> Result<Receipt, String> {
 /// Reads the decisions that the user has made with `veritar series`.
 pub(super) fn decisions(files: &Storage) -> Result<SeriesDecisions, PublishError> {
     let invalid = |name: &str, error| {
-        let reason = format!("{error}; correct the file, or delete it if its settings are no longer needed");
+        let reason = match error {
+            LoadError::Later(_) => error.to_string(),
+            LoadError::Invalid(_) => {
+                format!("{error}; correct the file, or delete it if its settings are no longer needed")
+            }
+        };
         PublishError::io("read", files.path_of(name))(io::Error::new(io::ErrorKind::InvalidData, reason))
     };
     SeriesDecisions::load(|name| read_file(files, name), invalid)

@@ -21,7 +21,9 @@ impl StoredReceipts {
     /// Returns a warning for each archive in `directory` whose receipt is missing or invalid.
     pub fn unmanaged_warnings(&self, directory: &Path) -> Vec<RunFinding> {
         let managed: BTreeSet<&str> = self.receipts.iter().map(|receipt| receipt.archive.as_str()).collect();
-        let is_unmanaged = |name: &&String| !managed.contains(name.as_str()) && self.is_archive(name);
+        let is_unmanaged = |name: &&String| {
+            !managed.contains(name.as_str()) && self.is_archive(name) && !self.has_unreadable_receipt(name)
+        };
         let unmanaged: Vec<&String> = self.names.iter().filter(is_unmanaged).collect();
 
         let mut warnings = Vec::new();
@@ -64,10 +66,12 @@ impl StoredReceipts {
     /// Returns whether the receipt of an archive is missing or invalid. One that cannot be read does not count: it
     /// either belongs to another user, or has already stopped all deletions.
     fn lacks_receipt(&self, archive: &str) -> bool {
+        self.receipts.iter().all(|receipt| receipt.archive != archive) && !self.has_unreadable_receipt(archive)
+    }
+
+    fn has_unreadable_receipt(&self, archive: &str) -> bool {
         let name = names::receipt(archive);
-        let is_about_it =
-            |error: &PublishError| matches!(error, PublishError::Io { path, .. } if path.ends_with(&name));
-        self.receipts.iter().all(|receipt| receipt.archive != archive) && !self.unreadable.iter().any(is_about_it)
+        self.unreadable.iter().any(|error| matches!(error, PublishError::Io { path, .. } if path.ends_with(&name)))
     }
 
     /// Returns whether a name is that of an archive, and not of a sidecar file, a failed archive or an unrelated file.

@@ -11,6 +11,7 @@ use veritar_core::known::recorded;
 use veritar_core::{PrintedCommand, escaped_message};
 
 use super::{Answer, ArchiveRecord, ChainPosition, LevelBasis, Receipt};
+use crate::schema::Schema;
 
 /// The decisions of `series --expire` and `series --full`. Each archive is listed with its creation time, which
 /// distinguishes it from a later one with the same name.
@@ -19,6 +20,9 @@ use super::{Answer, ArchiveRecord, ChainPosition, LevelBasis, Receipt};
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(default)]
 pub struct ArchiveDecisions {
+    /// Only a later format states its version.
+    #[serde(skip_serializing)]
+    pub schema: Schema,
     /// The archives that are no longer kept for their content, scope, host or secret.
     pub expired: BTreeMap<String, Timestamp>,
     /// The archives that the user has confirmed to be full backups.

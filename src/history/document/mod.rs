@@ -65,8 +65,7 @@ pub const RECEIPT_SUFFIX: &str = ".manifest.json";
 /// The start of the name of the report on a run that ended before it had an archive.
 pub const REFUSED_PREFIX: &str = ".veritar-refused-";
 
-/// Parses a file without a version, such as the decisions on series. An editor may have saved it with a byte order
-/// mark or in UTF-16.
+/// Parses JSON of any kind. An editor may have saved it with a byte order mark or in UTF-16.
 ///
 /// # Errors
 /// Fails if the document is damaged or is of another kind.

@@ -10,11 +10,11 @@ use std::borrow::BorrowMut;
 use std::collections::{BTreeMap, BTreeSet};
 
 use jiff::Timestamp;
-use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
 
-use super::{ArchiveDecisions, Jobs, Lineages, Receipt, Tool, parse_json};
+use super::{ArchiveDecisions, Jobs, Lineages, Receipt, Tool};
 use crate::baseline::Loss;
+use crate::migrate::{LoadError, Stored, load};
 
 /// The identity of a series of backups.
 #[derive(Debug, Clone, Default, PartialEq, Eq, PartialOrd, Ord)]
@@ -144,13 +144,13 @@ impl SeriesDecisions {
     /// Parses the three files with decisions. `read` returns the content of the file with a name, if it exists.
     ///
     /// # Errors
-    /// Returns the error of `read`, or what `invalid` makes of the name of a file and its syntax error.
+    /// Returns the error of `read`, or what `invalid` makes of the name of a file that cannot be used.
     pub fn load<E>(
         read: impl Fn(&str) -> Result<Option<Vec<u8>>, E>,
-        invalid: impl Fn(&str, serde_json::Error) -> E,
+        invalid: impl Fn(&str, LoadError) -> E,
     ) -> Result<Self, E> {
-        fn parse<T: DeserializeOwned + Default>(json: Option<Vec<u8>>) -> Result<T, serde_json::Error> {
-            json.map_or_else(|| Ok(T::default()), |json| parse_json(&json))
+        fn parse<T: Stored + Default>(json: Option<Vec<u8>>) -> Result<T, LoadError> {
+            json.map_or_else(|| Ok(T::default()), |json| load(&json))
         }
         let mut decisions: Self = parse(read(Self::FILE)?).map_err(|error| invalid(Self::FILE, error))?;
         let name = Self::ACCEPTANCES_FILE;

@@ -7,16 +7,18 @@ mod passwords;
 mod receipt;
 mod record;
 
+use std::collections::BTreeMap;
+
 use serde::Deserialize;
 use serde::de::DeserializeOwned;
 use serde_json::Value;
 use veritar_core::decode_text;
 
 use crate::census::Census;
-use crate::document::{ArchiveRecord, RehearsalReport, Tool};
+use crate::document::{Acceptance, ArchiveDecisions, ArchiveRecord, RehearsalReport, SeriesDecisions, Tool};
 use crate::schema::Schema;
 
-/// A document that veritar stores. It has a field of the type [`Schema`].
+/// A document that veritar stores. It has a field of the type [`Schema`], or rejects unknown fields.
 pub trait Stored: DeserializeOwned {
     /// Gives the document of an earlier release today's form. It changes no other.
     fn migrate(&mut self) {}
@@ -66,6 +68,12 @@ fn later_version(value: &Value) -> Option<u64> {
 impl Stored for Census {}
 
 impl Stored for RehearsalReport {}
+
+impl Stored for SeriesDecisions {}
+
+impl Stored for BTreeMap<String, Acceptance> {}
+
+impl Stored for ArchiveDecisions {}
 
 /// The fields that are needed to find the archives in a report, an audit or a receipt.
 #[derive(Debug, Deserialize)]
