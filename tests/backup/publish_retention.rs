@@ -246,6 +246,7 @@ fn the_last_archive_without_a_loss_warning_is_kept() {
     for (mishap, exit) in [(": > site/a", 0), ("rm site/a", 0), (": > site/dump.sql", 1)] {
         let shell = Shell::new(
             "mkdir -m 700 b site; cd site; for name in a b c d; do seq 900 > $name; done; sha256sum * > SHA256SUMS
+            touch -d yesterday SHA256SUMS
             printf 'BEGIN TRANSACTION;\\nCREATE TABLE t(a);\\nINSERT INTO t VALUES(1);\\nCOMMIT;\\n' > dump.sql",
         );
         shell.ok(&format!("{back_up}; cp -a site good; {mishap}"));
