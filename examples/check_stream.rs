@@ -14,6 +14,7 @@ use std::sync::Arc;
 
 use veritar::{Archive, KnownSecrets, Limits, RuleSelection, Verdict, VerifyOptions};
 
+#[expect(clippy::print_stderr, reason = "this is a program")]
 fn main() -> ExitCode {
     let arguments: Vec<_> = std::env::args_os().skip(1).collect();
     let [rules, target, program, rest @ ..] = &arguments[..] else {

@@ -40,8 +40,8 @@
 //! # Ok::<(), Box<dyn std::error::Error>>(())
 //! ```
 //!
-//! `examples/check_stream.rs` does this for a program, stores its output, and only keeps a backup that passes. Check the
-//! program's exit status too, because it can fail after it has written a valid archive.
+//! `examples/check_stream.rs` does this for a program, stores its output, and only keeps a backup that passes. Check
+//! the program's exit status too, because it can fail after it has written a valid archive.
 //!
 //! Given a path, [`verify()`] reads the sidecar files of the archive too, and accepts a backup that is a directory. Put
 //! passphrases into [`KnownSecrets`]. An ordinary tar, which no rules match, only passes with
@@ -113,3 +113,14 @@ pub use veritar_verify::{
 
 #[doc(inline)]
 pub use self::tar::ByteCounts as ByteTotals;
+
+// The example of `tar` shows these two paths, so programs use them.
+#[doc(hidden)]
+pub mod limits {
+    pub use veritar_core::Limits;
+}
+
+#[doc(hidden)]
+pub mod text {
+    pub use veritar_core::escaped;
+}

@@ -9,10 +9,10 @@ use jiff::Timestamp;
 use veritar_core::parent_path_str;
 use veritar_history::cluster::AuditedArchive as _;
 use veritar_history::document::{ArchiveRecord, Jobs, Overall, Receipt, ReceiptSummary, SeriesDecisions, SeriesId};
-use veritar_history::{BackupFile, BackupSeries, BackupTime, DatedBackup, Grouping, name_before_rejection};
+use veritar_history::{BackupFile, BackupSeries, BackupTime, DatedBackup, Grouping, LoadError, name_before_rejection};
 use veritar_io::{ArchivePath, map_in_parallel};
 use veritar_steps::flaws;
-use veritar_verify::{FoundArchives, RECORD_BYTES, sidecar_receipt};
+use veritar_verify::{FoundArchives, RECORD_BYTES, load_sidecar_receipt, sidecar_receipt};
 
 use crate::observations::SkippedFile;
 
@@ -20,8 +20,15 @@ use crate::observations::SkippedFile;
 const PARALLEL_REQUESTS: usize = 16;
 
 /// Reads the receipt of an archive. Returns `None` if there is none, or if it names a different archive.
-fn read_receipt(archive: &ArchivePath) -> Option<Receipt> {
-    let mut receipt = sidecar_receipt(archive)?;
+///
+/// The verification reports a damaged receipt. That of a later veritar is an error, because it may have faults that
+/// the archive does not show.
+fn read_receipt(archive: &ArchivePath) -> Option<Result<Box<Receipt>, String>> {
+    let mut receipt = match load_sidecar_receipt(archive)? {
+        Ok(receipt) => receipt,
+        Err(later @ LoadError::Later(_)) => return Some(Err(format!("the receipt of {}: {later}", archive.name()))),
+        Err(LoadError::Invalid(_)) => return None,
+    };
     // These fields take 4 KB per receipt, and thousands of receipts are in memory at once.
     let shows_level_in_report = receipt.chain.is_none() && receipt.is_incremental();
     if !receipt.has_accepted_size_ratio() && !shows_level_in_report {
@@ -32,7 +39,8 @@ fn read_receipt(archive: &ArchivePath) -> Option<Receipt> {
     if receipt.archive != name_before_rejection(name).unwrap_or(name) {
         return None;
     }
-    Some(receipt.without_details())
+    // Without a box, each archive would take over 2 KB even if it has no receipt.
+    Some(Ok(Box::new(receipt.without_details())))
 }
 
 /// Reads the receipt of each archive, and applies the user's decisions about series, such as that one has ended.
@@ -50,13 +58,12 @@ fn read_with_missing(
     unread: &mut Vec<String>,
 ) -> Vec<Option<ReceiptSummary>> {
     let mut reports = read_failures(failure_reports);
-    // Without a box, each archive would take over 2 KB here even if it has no receipt.
-    let receipts = map_in_parallel(archives, PARALLEL_REQUESTS, |archive| read_receipt(archive).map(Box::new));
+    let receipts = map_in_parallel(archives, PARALLEL_REQUESTS, read_receipt);
 
     // The decisions are stored per directory, so the receipts are grouped in the same way.
     let mut by_directory = BTreeMap::<String, Vec<(Box<Receipt>, usize)>>::new();
     for (index, (archive, receipt)) in archives.iter().zip(receipts).enumerate() {
-        let Some(receipt) = receipt else { continue };
+        let Some(receipt) = receipt.and_then(|read| read.map_err(|reason| unread.push(reason)).ok()) else { continue };
         by_directory.entry(parent_path_str(&archive.name()).to_owned()).or_default().push((receipt, index));
     }
 

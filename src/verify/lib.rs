@@ -132,7 +132,8 @@ pub use read::nested::OuterArchive;
 pub use read::settle::{ReadOutcome, Settled, Unsettled};
 pub use reader::{ArchiveReader, walk};
 pub use records::{
-    FolderChecksums, RECORD_BYTES, absolute_paths, described_archive, par2_base, resolved_path, sidecar_receipt,
+    FolderChecksums, RECORD_BYTES, absolute_paths, described_archive, load_sidecar_receipt, par2_base, resolved_path,
+    sidecar_receipt,
 };
 pub use repair::{
     AssessedMember, BitEvidence, Certainty, ExpectedMembers, NewArchive, NewFile, Recovered, RecoveredMember, Repair,

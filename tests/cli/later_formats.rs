@@ -28,12 +28,12 @@ fn assert_refused(shell: &Shell, files: &str, key: &str, commands: &[&str]) {
 
 #[test]
 fn receipts() {
-    assert_refused(&site(), "b/*.manifest.json", "schema", &["status b", "prune b --keep-last 1"]);
+    assert_refused(&site(), "b/*.manifest.json", "schema", &["status b", "prune b --keep-last 1", "audit b"]);
 
     // The newest backup could be an increment that needs the others.
     let shell = site();
     shell.ok("veritar backup files site --to b --unencrypted -q; ls b/*.manifest.json | tail -n 1 > newest");
-    assert_refused(&shell, "$(cat newest)", "schema", &["status b", "prune b --keep-last 1"]);
+    assert_refused(&shell, "$(cat newest)", "schema", &["status b", "prune b --keep-last 1", "audit b"]);
 }
 
 #[test]

@@ -14,7 +14,6 @@ use serde::{Deserialize, Serialize};
 
 use super::{ArchiveDecisions, Jobs, Lineages, Receipt, Tool};
 use crate::baseline::Loss;
-use crate::migrate::{LoadError, Stored, load};
 
 /// The identity of a series of backups.
 #[derive(Debug, Clone, Default, PartialEq, Eq, PartialOrd, Ord)]
@@ -140,25 +139,6 @@ impl SeriesDecisions {
 
     /// The name of the file that stores the acceptances.
     pub const ACCEPTANCES_FILE: &str = ".veritar-accepted.json";
-
-    /// Parses the three files with decisions. `read` returns the content of the file with a name, if it exists.
-    ///
-    /// # Errors
-    /// Returns the error of `read`, or what `invalid` makes of the name of a file that cannot be used.
-    pub fn load<E>(
-        read: impl Fn(&str) -> Result<Option<Vec<u8>>, E>,
-        invalid: impl Fn(&str, LoadError) -> E,
-    ) -> Result<Self, E> {
-        fn parse<T: Stored + Default>(json: Option<Vec<u8>>) -> Result<T, LoadError> {
-            json.map_or_else(|| Ok(T::default()), |json| load(&json))
-        }
-        let mut decisions: Self = parse(read(Self::FILE)?).map_err(|error| invalid(Self::FILE, error))?;
-        let name = Self::ACCEPTANCES_FILE;
-        decisions.add_acceptances(parse(read(name)?).map_err(|error| invalid(name, error))?);
-        let name = ArchiveDecisions::FILE;
-        decisions.archives = parse(read(name)?).map_err(|error| invalid(name, error))?;
-        Ok(decisions)
-    }
 
     /// Whether the user has ended the series of `receipt` after that backup.
     pub fn has_ended(&self, receipt: &Receipt) -> bool {

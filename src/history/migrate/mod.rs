@@ -75,6 +75,27 @@ impl Stored for BTreeMap<String, Acceptance> {}
 
 impl Stored for ArchiveDecisions {}
 
+impl SeriesDecisions {
+    /// Parses the three files with decisions. `read` returns the content of the file with a name, if it exists.
+    ///
+    /// # Errors
+    /// Returns the error of `read`, or what `invalid` makes of the name of a file that cannot be used.
+    pub fn load<E>(
+        read: impl Fn(&str) -> Result<Option<Vec<u8>>, E>,
+        invalid: impl Fn(&str, LoadError) -> E,
+    ) -> Result<Self, E> {
+        fn parse<T: Stored + Default>(json: Option<Vec<u8>>) -> Result<T, LoadError> {
+            json.map_or_else(|| Ok(T::default()), |json| load(&json))
+        }
+        let mut decisions: Self = parse(read(Self::FILE)?).map_err(|error| invalid(Self::FILE, error))?;
+        let name = Self::ACCEPTANCES_FILE;
+        decisions.add_acceptances(parse(read(name)?).map_err(|error| invalid(name, error))?);
+        let name = ArchiveDecisions::FILE;
+        decisions.archives = parse(read(name)?).map_err(|error| invalid(name, error))?;
+        Ok(decisions)
+    }
+}
+
 /// The fields that are needed to find the archives in a report, an audit or a receipt.
 #[derive(Debug, Deserialize)]
 struct AnyDocument {

@@ -164,10 +164,15 @@ fn failure_report(archive: &ArchivePath) -> Option<ArchivePath> {
 
 /// Returns the receipt of `archive`, if it has one that can be read.
 pub fn sidecar_receipt(archive: &ArchivePath) -> Option<Receipt> {
+    load_sidecar_receipt(archive)?.ok()
+}
+
+/// Like [`sidecar_receipt`], with the reason why a receipt cannot be parsed.
+pub fn load_sidecar_receipt(archive: &ArchivePath) -> Option<Result<Receipt, veritar_history::LoadError>> {
     let path =
         failure_report(archive).or_else(|| archive.with_suffix(RECEIPT_SUFFIX)).filter(|path| !path.is_missing())?;
     let (_, json) = path.read_if_exists(RECORD_BYTES).ok()??;
-    veritar_history::load::<Receipt>(&json).ok()
+    Some(veritar_history::load(&json))
 }
 
 /// Returns the first bytes of an encrypted archive, as recorded in its receipt. See [`Receipt::encryption_header`].
