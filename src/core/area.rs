@@ -69,6 +69,7 @@ areas! {
     Loss = b"loss": [SEVERAL];
     Mangled = b"mangled": [FIXED, CONTAINER, UNREADABLE, SALVAGEABLE];
     Nested = b"nested": [];
+    Objects = b"objects": [FIXED];
     OpenPgp = b"openpgp": [FIXED, CONTAINER, ENCRYPTION, UNREAD, SALVAGEABLE];
     OpenSsl = b"openssl": [FIXED, CONTAINER, ENCRYPTION, UNREAD, SALVAGEABLE];
     Postgres = b"postgres": [LISTED];

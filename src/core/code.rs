@@ -292,6 +292,22 @@ codes! {
         "outer archive was only checked for damage",
         "The outer archive was read to its end and checked for damage. Rules were applied only to the inner archive that you selected with `--inside`.",
         "If the outer archive is itself a backup, verify it again without `--inside`.";
+    OBJECTS_UNKNOWN = "objects/unknown", Unchecked, Error, Inconclusive,
+        "objects of a cluster cannot be read",
+        "veritar cannot tell which objects the backup has, so one that it does not show may still be there.",
+        "Without --objects, the command shows the files of the archive.";
+    OBJECTS_DAMAGED = "objects/damaged", Damaged, Error, Fail,
+        "the store that has the objects is damaged",
+        "The damage could have changed or hidden any object, so veritar shows none that it cannot prove.",
+        "Use another backup. `veritar verify` describes the damage.";
+    OBJECTS_NO_STORE = "objects/no-store", Unchecked, Error, Inconclusive,
+        "archive has no objects of a cluster",
+        "Objects are in the Raft log of a Swarm, in a snapshot of etcd, and in the storage or the metadata of a registry. The archive has none of those that the command needs.",
+        "`veritar show` says what the archive is a backup of.";
+    OBJECTS_OTHER_SWARM = "objects/other-swarm", Advice, Warning, Fail,
+        "archive has more than one Swarm",
+        "veritar reads the Swarm with the shortest path, because a copy such as `swarm.old` has a longer one.",
+        "To read the other one, extract its directory, and pack that into an archive of its own.";
     NESTED_MISSING = "nested/member-missing", Incomplete, Error, Fail,
         "archive given with `--inside` was not found",
         "The outer archive has no file with this name, so no inner archive was verified. If the outer archive is damaged, the file may be in the part that could not be read.",
@@ -984,8 +1000,8 @@ codes! {
         "Compare the member with the original. If the change is intended, put the new digest into the rule.";
     RULE_UNCHECKED = "rule/unchecked", Unchecked, Error, Inconclusive,
         "condition of a rule cannot be checked",
-        "The rule asks for an owner, a group or permissions, but the backup does not store them. This finding is as severe as a violation of the rule would be.",
-        "If the archive has only the numbers of its owners, write a number in the rule. Otherwise, remove the condition.";
+        "The rule asks for an owner, a group or permissions that the backup does not store, or for objects that cannot be read. This finding is as severe as a violation of the rule would be.",
+        "If the archive has only the numbers of its owners, write a number in the rule. For objects, the message says what is needed. Otherwise, remove the condition.";
     RULE_ENTRIES = "rule/entries", Incomplete, Error, Fail,
         "too few members",
         "The backup probably ended early. If the backup program crashes between two members, the archive can look valid although the remaining members are missing.",

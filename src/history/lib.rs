@@ -55,8 +55,8 @@ pub use baseline::{AcceptedLoss, Baseline, ItemChoices, Loss, LossCause, Sightin
 pub use census::{
     Census, CensusTaker, DatabaseSize, EssentialFile, Essentials, FileVersion, HashedPath, Item, ItemKind, ObjectKind,
     Overlap, Profile, ProfileDirectory, ProfileLink, ProfileTaker, SCRAMBLED_TEST_BYTES, Sample, SampledFile,
-    SharedDirectory, SwarmCounts, TagCounts, TopDirectory, Unreadable, is_scrambled, is_volatile_database_path,
-    is_volatile_path, stable_path,
+    SharedDirectory, SwarmCounts, TagCounts, TopDirectory, UcpDirectory, Unreadable, is_scrambled,
+    is_volatile_database_path, is_volatile_path, stable_path,
 };
 pub use facts::{
     AgeRule, ChainLink, DuplicityChain, Facts, FileHashes, INTERLOCK_CONFIG, InnerSnapshotArchive,

@@ -53,9 +53,11 @@ mod sha1;
 mod sha256;
 mod source;
 mod spool;
+mod cleared;
 pub mod store;
 
 pub use checksums::{ChecksumAlgorithms, ChecksumHasher};
+pub use cleared::cleared_on_drop;
 #[cfg(feature = "http")]
 pub use http::tls::tls_provider;
 pub use parallel::map_in_parallel;

@@ -64,7 +64,17 @@ impl Spool {
     ///
     /// # Errors
     /// The temporary file could not be read.
-    pub fn read(&self, SpooledPiece(range): &SpooledPiece) -> io::Result<Vec<u8>> {
+    pub fn read(&self, piece: &SpooledPiece) -> io::Result<Vec<u8>> {
+        self.read_part(piece, 0..u64::MAX)
+    }
+
+    /// Returns the bytes of a piece that are in `part`, which counts from the start of the piece.
+    ///
+    /// # Errors
+    /// The temporary file could not be read.
+    pub fn read_part(&self, SpooledPiece(piece): &SpooledPiece, part: Range<u64>) -> io::Result<Vec<u8>> {
+        let end = piece.start.saturating_add(part.end).min(piece.end);
+        let range = piece.start.saturating_add(part.start).min(end)..end;
         let content = self.content();
         let length = to_usize(range.end - range.start);
         match &content.file {

@@ -85,6 +85,7 @@ mod swarm_state;
 mod text;
 mod text_lines;
 
+pub use bbolt::{CursorError, ReadAt};
 pub use by_content::{
     DATABASE_FORMATS, damage_probe, database_log_probe, fully_checked_file, is_early_end, is_finding_of, is_image_part,
     means_no_data,
@@ -97,6 +98,7 @@ pub use checksums::{
 pub use content_buffer::ContentBuffer;
 pub use content_results::{CheckedContent, ContentResults, FaultyMember};
 pub use duplicity::{BackupTime as DuplicityTime, FileRole as DuplicityRole, SetFile as DuplicityFile};
+pub use etcd_snapshot::{EtcdChange, etcd_check, for_each_change, has_etcd_keys, has_snapshot_size};
 pub use evidence::{ComparedFault, Evidence, MemberEvidence};
 pub use kind::{DecodedContent, DigestScope, Probe, ProbeInput, ProbeKind, ProbeSettings};
 pub use own_digest::with_own_digest;
@@ -104,10 +106,11 @@ pub use pki::{Certificate, check_directories, check_issued};
 pub use postgres::DumpVersions;
 pub use postgres::has_rows;
 pub use raft::{
-    SwarmKeyFile, SwarmNetwork, SwarmObject, SwarmObjectKind, SwarmObjects, SwarmStore, UnlockError, UnlockKey,
-    check_nodes, unlock_key_file,
+    SwarmCheck, SwarmContent, SwarmKeyFile, SwarmNetwork, SwarmObject, SwarmObjectKind, SwarmObjects, SwarmStore,
+    UnlockError, UnlockKey, check_nodes, unlock_key_file,
 };
 pub use reference_graph::{BrokenReference, ReferenceGraph};
+pub use registry::{RegistryFile, parse_sha256};
 pub use restored::NO_DEFINITIONS;
 pub use result::{ContentFault, ExpectedDigest, ProbeResult, SqlTraits};
 pub use row::RowProbe;

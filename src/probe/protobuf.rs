@@ -73,6 +73,47 @@ impl<'a> ProtobufFields<'a> {
     }
 }
 
+/// Returns the content of a field, or an empty slice if it is missing. If the field is repeated, the last one is used.
+pub(crate) fn bytes_field(bytes: &[u8], wanted: u64) -> Result<&[u8], Malformed> {
+    let (mut fields, mut found) = (ProtobufFields(bytes), &[][..]);
+    while let Some((field, value)) = fields.next()? {
+        match value {
+            FieldValue::Bytes(bytes) if field == wanted => found = bytes,
+            _ => {}
+        }
+    }
+    Ok(found)
+}
+
+/// Returns the value of a numeric field, or 0 if it is missing.
+pub(crate) fn number_field(bytes: &[u8], wanted: u64) -> Result<u64, Malformed> {
+    let (mut fields, mut found) = (ProtobufFields(bytes), 0);
+    while let Some((field, value)) = fields.next()? {
+        match value {
+            FieldValue::Number(number) if field == wanted => found = number,
+            _ => {}
+        }
+    }
+    Ok(found)
+}
+
+/// Returns the contents of all fields with the number `wanted`.
+pub(crate) fn repeated_field(bytes: &[u8], wanted: u64) -> Result<Vec<&[u8]>, Malformed> {
+    let (mut fields, mut found) = (ProtobufFields(bytes), Vec::new());
+    while let Some((field, value)) = fields.next()? {
+        match value {
+            FieldValue::Bytes(bytes) if field == wanted => found.push(bytes),
+            _ => {}
+        }
+    }
+    Ok(found)
+}
+
+/// Whether the message has a field with content, which may be empty.
+pub(crate) fn has_field(bytes: &[u8], wanted: u64) -> Result<bool, Malformed> {
+    Ok(!repeated_field(bytes, wanted)?.is_empty())
+}
+
 /// Appends a number as [`ProtobufFields::varint`] reads it.
 pub(crate) fn push_varint(bytes: &mut Vec<u8>, mut number: u64) {
     while number > 0x7F {

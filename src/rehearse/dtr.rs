@@ -11,68 +11,60 @@
 use std::io;
 use std::path::{Path, PathBuf};
 
-use base64::Engine as _;
-use base64::prelude::BASE64_STANDARD;
 use serde_json::Value;
-
-/// The database tables that describe images. In the backup, each is a directory with one JSON file per row.
-const TABLES: [&[u8]; 3] = [b"blobs", b"manifests", b"tags"];
+use veritar_core::{base_name, hex};
+use veritar_verify::{BlobRow, ImageRow, ImageTable, ManifestRow, TagRow, split_manifest_key};
 /// The longest name of a repository that registries accept.
 const MAX_REPOSITORY_BYTES: usize = 255;
 /// The longest name of a tag that registries accept.
 const MAX_TAG_BYTES: usize = 128;
 
-/// Selects the members that are rows of [`TABLES`], and returns `TABLE/ROW` as the path to extract them to.
+/// Selects the members that are rows about images, and returns `TABLE/ROW` as the path to extract them to.
 pub(super) fn select(path: &[u8]) -> Option<Vec<u8>> {
-    let parts: Vec<&[u8]> = path.split(|byte| *byte == b'/').collect();
-    match parts[..] {
-        [.., b"rethink", table, row] if TABLES.contains(&table) => Some([table, row].join(&b'/')),
-        _ => None,
-    }
+    Some([ImageTable::of_row(path)?.as_str().as_bytes(), base_name(path)].join(&b'/'))
 }
 
 /// Converts the registry `storage` to the standard layout, which names blobs by digest. `metadata` holds the tables.
 pub(super) fn join(storage: &Path, metadata: &Path) -> io::Result<()> {
-    let storage = Storage(storage);
-    for_each_row(&metadata.join("blobs"), |row| storage.rename_blob(row))?;
-    for_each_row(&metadata.join("manifests"), |row| storage.add_manifest(row))?;
-    for_each_row(&metadata.join("tags"), |row| storage.add_tag(row))
+    for table in ImageTable::ALL {
+        let files = match std::fs::read_dir(metadata.join(table.as_str())) {
+            Err(error) if error.kind() == io::ErrorKind::NotFound => continue,
+            files => files?,
+        };
+        for file in files {
+            let row: Value = serde_json::from_slice(&std::fs::read(file?.path())?).unwrap_or_default();
+            Storage(storage).add(table, &row).transpose()?;
+        }
+    }
+    Ok(())
 }
 
 /// The result of writing the files for one row. It is `None` if the row is skipped, for example because it lacks a
 /// field. The verification has already reported such defects.
 type RowResult = Option<io::Result<()>>;
 
-/// Calls `handle` with each row that is not marked as deleted, and stops at the first error.
-fn for_each_row(table: &Path, handle: impl Fn(&Value) -> RowResult) -> io::Result<()> {
-    let rows = match std::fs::read_dir(table) {
-        Err(error) if error.kind() == io::ErrorKind::NotFound => return Ok(()),
-        rows => rows?,
-    };
-    for row in rows {
-        let row: Value = serde_json::from_slice(&std::fs::read(row?.path())?).unwrap_or_default();
-        if row["deleted"] != true {
-            handle(&row).transpose()?;
-        }
-    }
-    Ok(())
-}
-
 /// The directory `docker/registry/v2` of the extracted registry.
 struct Storage<'a>(&'a Path);
 
 impl Storage<'_> {
+    fn add(&self, table: ImageTable, row: &Value) -> RowResult {
+        match ImageRow::of(table, row)? {
+            ImageRow::Blob(row) if !row.is_deleted => self.rename_blob(&row),
+            ImageRow::Manifest(row) if !row.is_deleted => self.add_manifest(&row),
+            ImageRow::Tag(row) => self.add_tag(&row),
+            _ => None,
+        }
+    }
+
     /// Moves a blob from its ID to its digest.
-    fn rename_blob(&self, row: &Value) -> RowResult {
-        let id = row["id"].as_str()?;
-        let sha256 = hex_digits(row["sha256sum"].as_str()?)?;
+    fn rename_blob(&self, &BlobRow { id, blob, .. }: &BlobRow<'_>) -> RowResult {
         // The ID becomes part of a path, so it must not contain slashes or dots.
         if !id.bytes().all(|byte| byte.is_ascii_alphanumeric() || byte == b'-') {
             return None;
         }
 
         let stored = self.0.join("blobs/id").join(id.get(..2)?).join(id).join("data");
-        let target = self.blob_path(sha256);
+        let target = self.blob_path(&hex(&blob.sha256));
         // Several IDs can have the same content.
         if !stored.is_file() || target.exists() {
             return None;
@@ -81,45 +73,35 @@ impl Storage<'_> {
     }
 
     /// Adds a manifest to its repository, with links to the blobs that it needs.
-    fn add_manifest(&self, row: &Value) -> RowResult {
-        // The primary key need not begin with the name of the repository.
-        let (prefix, digest) = row["pk"].as_str()?.rsplit_once('@')?;
-        let key = format!("{}@{digest}", row["repository"].as_str().unwrap_or(prefix));
-        let (repository, sha256) = self.split_manifest_key(&key)?;
-        // `payload` is the manifest itself, in base64. It is either a string, or an object with the string in `data`.
-        let payload = row["payload"].as_str().or_else(|| row["payload"]["data"].as_str());
-        let document = payload.and_then(|payload| BASE64_STANDARD.decode(payload).ok());
-        let layers = row["layers"].as_array().into_iter().flatten();
-        // Old versions list only the digest of each layer.
-        let layers = layers.map(|layer| if layer.is_string() { layer } else { &layer["digest"] });
-        let blobs = layers.chain([&row["configDigest"]]).filter_map(|digest| hex_digits(digest.as_str()?));
+    fn add_manifest(&self, row: &ManifestRow<'_>) -> RowResult {
+        let (repository, sha256) = self.locate_manifest(&row.key_in_repository()?)?;
 
         // Above, `?` skips an invalid row. Inside this closure, it returns an input or output error instead.
         let add = || {
-            let stored = self.blob_path(sha256);
-            if let Some(document) = document
+            let stored = self.blob_path(&sha256);
+            if let Some(document) = row.payload()
                 && !stored.exists()
             {
                 create_parent(&stored)?;
                 std::fs::write(stored, document)?;
             }
-            for blob in blobs {
-                link(&repository.join("_layers/sha256").join(blob), blob)?;
+            for blob in row.blobs().map(|blob| hex(&blob.sha256)) {
+                link(&repository.join("_layers/sha256").join(&blob), &blob)?;
             }
-            link(&repository.join("_manifests/revisions/sha256").join(sha256), sha256)
+            link(&repository.join("_manifests/revisions/sha256").join(&sha256), &sha256)
         };
         Some(add())
     }
 
     /// Adds a tag, unless its manifest was deleted.
-    fn add_tag(&self, row: &Value) -> RowResult {
-        let (repository, sha256) = self.split_manifest_key(row["digestPK"].as_str()?)?;
-        let (_, tag) = row["pk"].as_str()?.rsplit_once(':')?;
-        let manifest = repository.join("_manifests/revisions/sha256").join(sha256);
+    fn add_tag(&self, row: &TagRow<'_>) -> RowResult {
+        let (repository, sha256) = self.locate_manifest(row.manifest)?;
+        let (_, tag) = row.name.rsplit_once(':')?;
+        let manifest = repository.join("_manifests/revisions/sha256").join(&sha256);
         if !is_name(tag, MAX_TAG_BYTES) || !manifest.exists() {
             return None;
         }
-        Some(link(&repository.join("_manifests/tags").join(tag).join("current"), sha256))
+        Some(link(&repository.join("_manifests/tags").join(tag).join("current"), &sha256))
     }
 
     fn blob_path(&self, sha256: &str) -> PathBuf {
@@ -127,23 +109,16 @@ impl Storage<'_> {
     }
 
     /// Splits a primary key such as `library/web@sha256:…` into the repository's directory and the hexadecimal digest.
-    fn split_manifest_key<'k>(&self, key: &'k str) -> Option<(PathBuf, &'k str)> {
-        let (repository, digest) = key.rsplit_once('@')?;
+    fn locate_manifest(&self, key: &str) -> Option<(PathBuf, String)> {
+        let (repository, sha256) = split_manifest_key(key)?;
         // A leading underscore marks the registry's internal directories, such as `_layers`.
         let is_valid_part = |part: &str| is_name(part, MAX_REPOSITORY_BYTES) && !part.starts_with('_');
         let is_valid = repository.len() <= MAX_REPOSITORY_BYTES && repository.split('/').all(is_valid_part);
         if !is_valid {
             return None;
         }
-        Some((self.0.join("repositories").join(repository), hex_digits(digest)?))
+        Some((self.0.join("repositories").join(repository), hex(&sha256)))
     }
-}
-
-/// Returns the hexadecimal digits of a valid `sha256:` digest. They are safe to use as a file name.
-fn hex_digits(digest: &str) -> Option<&str> {
-    let digits = digest.strip_prefix("sha256:")?;
-    let is_valid = digits.len() == 64 && digits.bytes().all(|byte| matches!(byte, b'0'..=b'9' | b'a'..=b'f'));
-    is_valid.then_some(digits)
 }
 
 /// Returns whether `name` has the syntax of a tag. Such a name is safe to use in a path, because it cannot be `..`.
@@ -173,11 +148,12 @@ mod tests {
         let storage = Storage(directory.path());
         let digest = format!("sha256:{}", "a".repeat(64));
         let key = format!("team/web@{digest}");
-        storage.add_manifest(&serde_json::json!({ "pk": key })).unwrap().unwrap();
+        storage.add(ImageTable::Manifests, &serde_json::json!({ "pk": key })).unwrap().unwrap();
 
         // The OCI distribution specification allows the tags `[a-zA-Z0-9_][a-zA-Z0-9._-]{0,127}`.
-        let add_tag =
-            |tag: &str| storage.add_tag(&serde_json::json!({ "pk": format!("team/web:{tag}"), "digestPK": key }));
+        let add_tag = |tag: &str| {
+            storage.add(ImageTable::Tags, &serde_json::json!({ "pk": format!("team/web:{tag}"), "digestPK": key }))
+        };
         add_tag("_old").unwrap().unwrap();
         let link = directory.path().join("repositories/team/web/_manifests/tags/_old/current/link");
         assert_eq!(std::fs::read_to_string(link).unwrap(), digest);

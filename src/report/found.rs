@@ -35,6 +35,8 @@ pub struct FoundMember {
     pub decoded: Option<Box<DecodedNames>>,
     /// Whether the member was not hashed, so that its content cannot be compared.
     pub lacks_digest: bool,
+    /// Whether the digest is only for the comparison, because it would let anyone test guesses of a password.
+    pub hides_digest: bool,
     /// Whether no earlier archive has the member. Its later versions may have other dates in their paths.
     pub is_first: bool,
     /// The next intact archive of the same series, if that archive no longer has the member.
@@ -205,7 +207,7 @@ fn write_version(
         // The columns stay empty, so that the versions that did change stand out.
         (String::new(), String::new(), String::new())
     } else if member.kind == EntryKind::File {
-        (format_minute(member.mtime), member.size.to_string(), short_digest(member, layout.digits))
+        (format_minute(member.mtime), member.size.to_string(), short_digest(found, layout.digits))
     } else {
         (format_minute(member.mtime), member.kind.as_str().to_owned(), link_target(found))
     };
@@ -274,8 +276,8 @@ impl<'a> TableLayout<'a> {
     }
 }
 
-fn short_digest(member: &ComparedMember<'_>, length: usize) -> String {
-    let Some(digest) = member.sha256 else { return NO_DIGEST.to_owned() };
+fn short_digest(found: &FoundMember, length: usize) -> String {
+    let Some(digest) = found.member.sha256.filter(|_| !found.hides_digest) else { return NO_DIGEST.to_owned() };
     let mut digits = hex(&digest);
     digits.truncate(length);
     digits

@@ -11,6 +11,7 @@ use veritar_probe::ProbeSpec;
 
 use crate::condition::Conditions;
 use crate::each_directory::EachDirectory;
+use crate::objects::ObjectRule;
 use crate::ownership::Account;
 use crate::pattern::Pattern;
 use crate::references::ReferencePart;
@@ -47,6 +48,7 @@ pub(crate) enum RuleKind {
     /// A `[[forbidden]]` rule, with the patterns that no member may match.
     Forbidden(Vec<Pattern>),
     EachDirectory(EachDirectory),
+    Object(ObjectRule),
     Capture(Capture),
     /// A `[[group]]` rule.
     Sequence(SequenceRule),

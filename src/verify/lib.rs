@@ -59,6 +59,7 @@
 //!   recipients are rarely at hand during a restore.
 
 mod archive;
+mod cluster_objects;
 mod compare;
 mod content;
 mod deep_search;
@@ -91,6 +92,7 @@ mod verdict;
 mod verifier;
 
 pub use archive::Archive;
+pub use cluster_objects::{ClusterObject, ClusterObjects, ObjectQuery, ObjectUse, read_objects};
 pub use compare::members::{
     ComparedMember, Difference, DifferenceCounts, Differences, InvalidPattern, MemberComparison, NamePattern, Owner,
     PathFilter, Property, TooManyMembers,
@@ -135,6 +137,7 @@ pub use records::{
     FolderChecksums, RECORD_BYTES, absolute_paths, described_archive, load_sidecar_receipt, par2_base, resolved_path,
     sidecar_receipt,
 };
+pub use registry::{BlobReference, BlobRow, ImageRow, ImageTable, ManifestRow, TagRow, split_manifest_key};
 pub use repair::{
     AssessedMember, BitEvidence, Certainty, ExpectedMembers, NewArchive, NewFile, Recovered, RecoveredMember, Repair,
     RepairChange, RepairError, RepairRequest, Repaired, SalvageAssessment, UndoEvidence, assess_members,
@@ -146,7 +149,7 @@ pub use sidecar::backup_manifest::BackupManifest;
 pub use sidecar::requested_files::requested_files_version;
 pub use split::are_separate_archives;
 pub use split::{paths_in_checksum_lists, records_in_shared_lists, sidecar_paths, sidecar_records};
-pub use survey::{BackupSurvey, ClusterObjects, Overview, RequiredPattern, SizedPath, SurveyRequest};
+pub use survey::{BackupSurvey, Overview, RequiredPattern, SizedPath, SurveyRequest};
 pub use verdict::outcome::{Layer, MemberCounts, Outcome, SecretMember, Secrets, Verdict};
 pub use veritar_rule::{UnusedRuleFiles, is_built_in_product};
 

@@ -97,6 +97,24 @@ impl ReadArgs {
     }
 }
 
+/// The option of the commands that hand out the images of DTR.
+#[derive(Debug, ClapArgs)]
+pub(crate) struct MetadataArgs {
+    /// Take the tags from this backup of DTR's metadata
+    ///
+    /// DTR stores its images without their names and digests. With --objects, give the backup of the images as ARCHIVE,
+    /// and that of the metadata here. veritar opens both with the same secrets.
+    #[arg(long, value_name = "ARCHIVE", requires = "objects", hide_short_help = true)]
+    #[arg(value_hint = clap::ValueHint::AnyPath, value_parser = archive_path::file_parser())]
+    metadata: Option<ArchivePath>,
+}
+
+impl MetadataArgs {
+    pub(crate) fn path(&self) -> Option<&ArchivePath> {
+        self.metadata.as_ref()
+    }
+}
+
 /// The option of the commands that read an archive without applying rules.
 #[derive(Debug, ClapArgs)]
 pub(crate) struct AcceptArgs {

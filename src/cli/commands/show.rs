@@ -56,7 +56,6 @@ pub(crate) fn run(args: &ShowArgs) -> Result<Exit, CliError> {
     options::check_archives(&args.archives)?;
     // Digests are only computed where a checksum file, a rule or the stored results need them.
     let mut read = options::read_options(&args.reading, "none", "none")?;
-    read.blobs = true;
     let stored = Arc::new(Stored::open(&args.stored, &args.reading, &read)?);
     read.hashes.sha256 = stored.is_open();
     let options = VerifyOptions { read, ..VerifyOptions::default() }.allow_unknown();

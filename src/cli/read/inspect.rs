@@ -13,7 +13,8 @@ use veritar_core::{ArchiveCondition, Finding, KnownSecrets, SecretProvider, esca
 use veritar_history::OtherFile;
 use veritar_report::escape_workflow_commands;
 use veritar_verify::{
-    Archive, ArchiveReader, Inspection, OuterArchive, ReadOptions, ReadOutcome, Reliance, Settled, SeverityOverrides,
+    Archive, ArchiveReader, ClusterObjects, Inspection, OuterArchive, ReadOptions, ReadOutcome, Reliance, Settled,
+    SeverityOverrides,
 };
 
 use crate::cli::args::{self, options};
@@ -105,7 +106,32 @@ impl<T> From<Settled<T>> for Unreported<T> {
     }
 }
 
+impl Unreported<ClusterObjects> {
+    /// Passes the objects to the sink that `new_sink` makes, as if they were the members of the archive.
+    pub(crate) fn walk<S: Sink>(self, new_sink: impl FnOnce(&ClusterObjects) -> S) -> Result<Unreported<S>, CliError> {
+        self.and_then(|objects| Ok(objects.walk(new_sink)?))
+    }
+}
+
 impl<T> Unreported<T> {
+    /// Converts the result of the innermost archive, if there is one that can be trusted.
+    pub(crate) fn try_map<U>(self, convert: impl FnOnce(T) -> Result<U, CliError>) -> Result<Unreported<U>, CliError> {
+        self.and_then(|archive| archive.try_map(convert))
+    }
+
+    fn and_then<U>(
+        self,
+        convert: impl FnOnce(Settled<T>) -> Result<Settled<U>, CliError>,
+    ) -> Result<Unreported<U>, CliError> {
+        let Inspection { outer, innermost } = self.0;
+        let is_forged = outer.iter().any(|archive| archive.result.outcome.is_forged());
+        let innermost = match innermost.filter(|_| !is_forged) {
+            Some(Ok(archive)) => Some(Ok(convert(archive)?)),
+            Some(Err(error)) => Some(Err(error)),
+            None => None,
+        };
+        Ok(Unreported(Inspection { outer, innermost }))
+    }
     /// Whether the file is intact layers around something that a search for backups skips.
     pub(crate) fn is_other_file(&self) -> bool {
         matches!(&self.0.innermost, Some(Ok(archive)) if archive.outcome.other_file() == Some(OtherFile::Intact))

@@ -7,6 +7,7 @@ pub(crate) mod charset;
 pub(crate) mod inspect;
 pub(crate) mod member_names;
 pub(crate) mod member_source;
+pub(crate) mod objects;
 pub(crate) mod other_files;
 pub(crate) mod saved_reports;
 pub(crate) mod search;

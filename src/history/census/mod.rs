@@ -35,4 +35,4 @@ pub use profile::{
 pub use scrambled::{SCRAMBLED_TEST_BYTES, is_scrambled};
 pub(crate) use sketch::{Sketch, long_hash, short_hash};
 pub use taker::CensusTaker;
-pub use top_directory::{SharedDirectory, TopDirectory};
+pub use top_directory::{SharedDirectory, TopDirectory, UcpDirectory};

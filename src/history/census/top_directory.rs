@@ -113,6 +113,26 @@ impl TopDirectory {
     }
 }
 
+/// The directory `ucp-backup/MILLISECONDS`, in which UCP keeps its stores. It has another name in each backup.
+#[derive(Debug, Default)]
+pub struct UcpDirectory {
+    /// The first such name in the archive. Any other keeps its name, so that no two members get the same path.
+    time: Option<Vec<u8>>,
+}
+
+impl UcpDirectory {
+    /// Returns the normalised `path` with `*` for the time, if it is in that directory.
+    pub fn stable_path(&mut self, path: &[u8]) -> Option<Vec<u8>> {
+        const PARENT: &[u8] = b"ucp-backup/";
+        const DIGITS: usize = 13;
+
+        let start = path.windows(PARENT.len()).position(|window| window == PARENT)? + PARENT.len();
+        let (parent, (time, rest)) = (&path[..start], path[start..].split_at_checked(DIGITS)?);
+        let is_time = time.iter().all(u8::is_ascii_digit) && matches!(rest, [] | [b'/', ..]);
+        (is_time && self.time.get_or_insert_with(|| time.to_vec()) == time).then(|| [parent, b"*", rest].concat())
+    }
+}
+
 /// If two names differ only in a word from `mktemp` or in a process number, returns the text around that word.
 fn around_random_word(one: &str, other: &str) -> Option<(String, String)> {
     let [one, other] = [one, other].map(|name| stable_path(name.as_bytes()));

@@ -11,6 +11,7 @@
 //! so damage to another page is only noticed if it changes the page's structure. Free pages are ignored.
 
 mod bytes;
+mod cursor;
 mod freelist;
 mod meta;
 mod page;
@@ -18,6 +19,8 @@ mod reader;
 mod tree;
 
 pub(crate) use bytes::fnv1a;
+pub(crate) use cursor::for_each_key;
+pub use cursor::{CursorError, ReadAt};
 pub(crate) use reader::DatabaseReader;
 use veritar_core::code;
 

@@ -15,7 +15,7 @@ use super::{KeySummary, TrackedNames};
 
 /// The size of a page header. A bucket header has the same size.
 pub(super) const HEADER_BYTES: usize = 16;
-const ELEMENT_BYTES: u64 = 16;
+pub(super) const ELEMENT_BYTES: u64 = 16;
 
 pub(super) const BRANCH: u16 = 1;
 pub(super) const LEAF: u16 = 2;
@@ -23,7 +23,7 @@ pub(super) const META: u16 = 4;
 pub(super) const FREELIST: u16 = 16;
 
 /// bbolt does not allow longer keys.
-const MAX_KEY_BYTES: u64 = 32_768;
+pub(super) const MAX_KEY_BYTES: u64 = 32_768;
 /// The value of a tracked key is kept only up to this size. A larger one is skipped.
 const MAX_VALUE_BYTES: u64 = 64;
 

@@ -3,6 +3,8 @@
 //! Each record describes one change: a put or a deletion of an etcd key. The record is stored under the revision of the
 //! change, and its value is a `KeyValue` protobuf message that names the etcd key.
 
+use std::ops::Range;
+
 use veritar_core::{to_u64, to_usize};
 
 use super::kubernetes::Namespaces;
@@ -148,8 +150,10 @@ const VALUE_TAG: u64 = 0x2A;
 const LEASE_TAG: u64 = 0x30;
 
 #[derive(Debug, Default)]
-struct KeyValue<'a> {
-    key: &'a [u8],
+pub(super) struct KeyValue<'a> {
+    pub(super) key: &'a [u8],
+    /// The place of the value within the message.
+    pub(super) value: Range<u64>,
     revision: u64,
     version: u64,
     /// Whether the revision or version may lie beyond the part of the message that was read.
@@ -157,9 +161,14 @@ struct KeyValue<'a> {
 }
 
 impl<'a> KeyValue<'a> {
+    /// Whether the key and the place of the value are known. `is_whole` says that the entire message was parsed.
+    pub(super) fn has_all_but_value(&self, is_whole: bool) -> bool {
+        is_whole || !self.value.is_empty()
+    }
+
     /// Parses `start`, which is the beginning of a message with the length `bytes`. Returns `None` if the message is
     /// malformed, or if a field extends beyond that length.
-    fn parse(start: &'a [u8], bytes: u64) -> Option<Self> {
+    pub(super) fn parse(start: &'a [u8], bytes: u64) -> Option<Self> {
         let is_truncated = to_u64(start.len()) < bytes;
         let mut record = Self::default();
         let mut fields = ProtobufFields(start);
@@ -173,6 +182,9 @@ impl<'a> KeyValue<'a> {
                     let offset = to_u64(start.len().saturating_sub(fields.0.len()));
                     if offset.saturating_add(number) > bytes {
                         return None;
+                    }
+                    if tag == VALUE_TAG {
+                        record.value = offset..offset.saturating_add(number);
                     }
                     let Some((content, rest)) = fields.0.split_at_checked(to_usize(number)) else {
                         // The field extends beyond `start`. The revision and the version lie between the key and the

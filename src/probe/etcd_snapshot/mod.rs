@@ -9,6 +9,7 @@ mod change;
 mod consistency;
 mod history;
 mod increment;
+mod keys;
 mod kubernetes;
 mod revisions;
 mod trailer;
@@ -24,6 +25,7 @@ use crate::settings::{has_word, parse_setting};
 use history::History;
 use revisions::Revisions;
 
+pub use keys::{EtcdChange, etcd_check, for_each_change, has_etcd_keys, has_snapshot_size};
 pub(crate) use trailer::TrailerProbe;
 
 /// Bytes of the SHA-256 at the end.

@@ -5,10 +5,49 @@
 
 use std::collections::BTreeMap;
 
-use veritar_core::{Secret, base_name, parent_path};
+use veritar_core::{Limits, Secret, base_name, parent_path};
 
 use super::node::{NodeFiles, check_node};
+use super::{RAFT_LOG, RAFT_SNAPSHOT, SWARM_KEY};
 use crate::evidence::{ComparedFault, Evidence, MemberEvidence};
+use crate::kind::{ProbeInput, ProbeSettings};
+use crate::result::ContentFault;
+
+/// Checks the files of one Swarm node as its rules do, for a caller that applies no rules.
+#[derive(Default)]
+pub struct SwarmCheck {
+    members: Vec<MemberEvidence>,
+    faults: Vec<ContentFault>,
+}
+
+impl SwarmCheck {
+    /// Adds the key, a snapshot, or a file in the directory of the log. `size` includes any zeros after `pieces`.
+    pub fn add(&mut self, path: &[u8], size: u64, pieces: impl Iterator<Item = Vec<u8>>, limits: &Limits) {
+        let kind = if path.ends_with(b".key") {
+            &SWARM_KEY
+        } else if path.ends_with(b".snap") {
+            &RAFT_SNAPSHOT
+        } else {
+            &RAFT_LOG
+        };
+        let settings = ProbeSettings::new();
+        let mut probe = (kind.start)(&ProbeInput { path, size, settings: &settings, limits, restore_time: None });
+        for piece in pieces {
+            probe.update(&zeroize::Zeroizing::new(piece));
+        }
+
+        let result = probe.finish();
+        self.faults.extend_from_slice(result.faults());
+        self.members.push(MemberEvidence { path: path.to_vec(), offset: 0, result: result.into() });
+    }
+
+    /// Returns the faults of the files, and those of the log as a whole.
+    pub fn finish(mut self, unlock_keys: &[Secret]) -> Vec<ContentFault> {
+        let compared = check_nodes(self.members.iter(), true, unlock_keys);
+        self.faults.extend(compared.into_iter().map(|compared| compared.fault));
+        self.faults
+    }
+}
 
 /// A file of a node.
 struct NodeFile<'m> {

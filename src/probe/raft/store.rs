@@ -16,7 +16,8 @@ use zeroize::Zeroizing;
 use super::encryption::MaybeEncrypted;
 use super::frames::{ENTRY, FileEnd, FrameReader, RecordHandler, SNAPSHOT, STATE, WalRecord};
 use super::key_file::SwarmKeyFile;
-use super::protobuf::{FieldValue, Malformed, ProtobufFields};
+use super::object_content::SwarmContent;
+use super::protobuf::{FieldValue, Malformed, ProtobufFields, bytes_field, number_field, repeated_field};
 use crate::kind::{ProbeInput, ProbeSettings};
 
 /// The label of networks that the engine makes on every node and does not list.
@@ -122,12 +123,18 @@ impl SwarmNetwork {
 struct ObjectChange {
     key: (SwarmObjectKind, String),
     object: Option<SwarmObject>,
+    content: Option<Box<SwarmContent>>,
 }
+
+/// The content of the objects of a Swarm by kind and ID.
+type SwarmContents = BTreeMap<(SwarmObjectKind, String), SwarmContent>;
 
 /// Reads the log of one node. Add the snapshot first, if there is one, and then the WAL files in order of their names.
 pub struct SwarmStore {
     keys: Vec<Zeroizing<Vec<u8>>>,
     objects: SwarmObjects,
+    /// It is only present on request.
+    contents: Option<SwarmContents>,
     snapshot_index: u64,
     /// The changes by the index of their log entry.
     changes: BTreeMap<u64, Vec<ObjectChange>>,
@@ -147,6 +154,7 @@ impl SwarmStore {
         Some(Self {
             keys,
             objects: BTreeMap::new(),
+            contents: None,
             snapshot_index: 0,
             changes: BTreeMap::new(),
             commit: 0,
@@ -154,6 +162,11 @@ impl SwarmStore {
             network: SwarmNetwork::default(),
             ingress_networks: BTreeSet::new(),
         })
+    }
+
+    /// Makes [`Self::finish_with_contents`] return the content of the objects.
+    pub fn keep_contents(&mut self) {
+        self.contents = Some(SwarmContents::new());
     }
 
     /// Adds the newest snapshot.
@@ -181,10 +194,8 @@ impl SwarmStore {
                 if kind == SwarmObjectKind::Network {
                     self.note_ingress(object).map_err(damaged)?;
                 }
-                let (id, object) = parse_object(kind, object).map_err(damaged)?;
-                if let Some(object) = object {
-                    self.objects.insert((kind, id), object);
-                }
+                let change = self.parse_change(kind, object, false).map_err(damaged)?;
+                self.apply(change);
             }
         }
         Ok(())
@@ -227,18 +238,66 @@ impl SwarmStore {
     ///
     /// # Errors
     /// Fails if the log ends before the last committed entry.
-    pub fn finish(mut self) -> Result<SwarmObjects, String> {
+    pub fn finish(self) -> Result<SwarmObjects, String> {
+        self.finish_with_contents().map(|(objects, _)| objects)
+    }
+
+    /// Like [`Self::finish`], and also returns the contents that were kept.
+    ///
+    /// # Errors
+    /// Fails if the log ends before the last committed entry.
+    pub fn finish_with_contents(mut self) -> Result<(SwarmObjects, SwarmContents), String> {
         let commit = self.commit;
         if commit > self.last_index {
             return Err(missing_entries(self.last_index, commit));
         }
-        for change in self.changes.into_iter().filter(|(index, _)| *index <= commit).flat_map(|(_, changes)| changes) {
-            match change.object {
-                Some(object) => self.objects.insert(change.key, object),
-                None => self.objects.remove(&change.key),
+        self.apply_committed();
+        Ok((self.objects, self.contents.unwrap_or_default()))
+    }
+
+    /// Applies the changes that no later leader can replace, so that their old contents take no memory.
+    fn apply_committed(&mut self) {
+        while let Some(entry) = self.changes.first_entry().filter(|entry| *entry.key() <= self.commit) {
+            for change in entry.remove() {
+                self.apply(change);
+            }
+        }
+    }
+
+    fn apply(&mut self, ObjectChange { key, object, content }: ObjectChange) {
+        if let Some(contents) = &mut self.contents {
+            match content {
+                Some(content) => contents.insert(key.clone(), *content),
+                None => contents.remove(&key),
             };
         }
-        Ok(self.objects)
+        match object {
+            Some(object) => self.objects.insert(key, object),
+            None => self.objects.remove(&key),
+        };
+    }
+
+    /// Parses a `StoreAction`. Returns `None` if it concerns a kind that no engine lists.
+    fn parse_action(&self, action: &[u8]) -> Result<Option<ObjectChange>, Malformed> {
+        const REMOVE: u64 = 3;
+        let is_removed = number_field(action, 1)? == REMOVE;
+        let mut fields = ProtobufFields(action);
+        while let Some((field, value)) = fields.next()? {
+            if let (Some(kind), FieldValue::Bytes(object)) = (SwarmObjectKind::from_action_field(field), value) {
+                return self.parse_change(kind, object, is_removed).map(Some);
+            }
+        }
+        Ok(None)
+    }
+
+    fn parse_change(&self, kind: SwarmObjectKind, stored: &[u8], is_removed: bool) -> Result<ObjectChange, Malformed> {
+        let (id, object) = parse_object(kind, stored)?;
+        let object = object.filter(|_| !is_removed);
+        let mut content = None;
+        if object.is_some() && self.contents.is_some() {
+            content = Some(Box::new(SwarmContent::parse(kind, stored, self.ingress_networks.contains(&id))?));
+        }
+        Ok(ObjectChange { key: (kind, id), object, content })
     }
 
     fn decrypt(&self, record: Option<MaybeEncrypted>) -> Option<Zeroizing<Vec<u8>>> {
@@ -258,7 +317,8 @@ impl SwarmStore {
     fn add_entry(&mut self, data: &[u8]) -> Result<(), String> {
         let damaged = |Malformed| "malformed entry".to_owned();
         let index = number_field(data, 3).map_err(damaged)?;
-        if index.saturating_sub(1) > self.last_index {
+        // A copy can leave old files behind, and a gap after those does not matter.
+        if index.saturating_sub(1) > self.last_index.max(self.snapshot_index) {
             return Err(missing_entries(self.last_index, index.saturating_sub(1)));
         }
         self.last_index = index;
@@ -277,8 +337,8 @@ impl SwarmStore {
         let mut fields = ProtobufFields(&request);
         while let Some((field, value)) = fields.next().map_err(damaged)? {
             if let (2, FieldValue::Bytes(action)) = (field, value) {
-                changes.extend(parse_action(action).map_err(damaged)?);
                 self.note_ingress(bytes_field(action, 5).map_err(damaged)?).map_err(damaged)?;
+                changes.extend(self.parse_action(action).map_err(damaged)?);
                 if let Ok(cluster @ [_, ..]) = bytes_field(action, 6) {
                     self.network = SwarmNetwork::parse(cluster).unwrap_or_default();
                 }
@@ -299,6 +359,7 @@ impl RecordHandler for SwarmStore {
             STATE => {
                 let commit = number_field(record.data, 3).map_err(|Malformed| "malformed state")?;
                 self.commit = self.commit.max(commit);
+                self.apply_committed();
                 Ok(())
             }
             SNAPSHOT => {
@@ -316,21 +377,6 @@ impl RecordHandler for SwarmStore {
 fn missing_entries(last: u64, end: u64) -> String {
     let first = last.saturating_add(1);
     if first == end { format!("entry {first} is missing") } else { format!("entries {first} to {end} are missing") }
-}
-
-/// Parses a `StoreAction`. `None` if it concerns a kind that no engine lists.
-fn parse_action(action: &[u8]) -> Result<Option<ObjectChange>, Malformed> {
-    const REMOVE: u64 = 3;
-    let is_removed = number_field(action, 1)? == REMOVE;
-    let mut fields = ProtobufFields(action);
-    while let Some((field, value)) = fields.next()? {
-        if let (Some(kind), FieldValue::Bytes(object)) = (SwarmObjectKind::from_action_field(field), value) {
-            let (id, object) = parse_object(kind, object)?;
-            let object = if is_removed { None } else { object };
-            return Ok(Some(ObjectChange { key: (kind, id), object }));
-        }
-    }
-    Ok(None)
 }
 
 /// Returns the ID and the properties of an object. The properties are `None` if Docker only uses the object internally.
@@ -356,39 +402,12 @@ fn parse_object(kind: SwarmObjectKind, object: &[u8]) -> Result<(String, Option<
 }
 
 fn has_label(annotations: &[u8], name: &[u8]) -> Result<bool, Malformed> {
-    let mut fields = ProtobufFields(annotations);
-    while let Some((field, value)) = fields.next()? {
-        if let (2, FieldValue::Bytes(label)) = (field, value)
-            && bytes_field(label, 1)? == name
-        {
+    for label in repeated_field(annotations, 2)? {
+        if bytes_field(label, 1)? == name {
             return Ok(true);
         }
     }
     Ok(false)
-}
-
-/// Returns the content of a field, or an empty slice if it is missing. If the field is repeated, the last one is used.
-fn bytes_field(bytes: &[u8], wanted: u64) -> Result<&[u8], Malformed> {
-    let (mut fields, mut found) = (ProtobufFields(bytes), &[][..]);
-    while let Some((field, value)) = fields.next()? {
-        match value {
-            FieldValue::Bytes(bytes) if field == wanted => found = bytes,
-            _ => {}
-        }
-    }
-    Ok(found)
-}
-
-/// Returns the value of a numeric field, or 0 if it is missing.
-fn number_field(bytes: &[u8], wanted: u64) -> Result<u64, Malformed> {
-    let (mut fields, mut found) = (ProtobufFields(bytes), 0);
-    while let Some((field, value)) = fields.next()? {
-        match value {
-            FieldValue::Number(number) if field == wanted => found = number,
-            _ => {}
-        }
-    }
-    Ok(found)
 }
 
 #[cfg(test)]

@@ -13,12 +13,14 @@
 
 mod blob;
 mod content;
+mod file;
 mod id_blob;
 mod index;
 mod link;
 mod manifest;
 mod path;
 
+pub use file::{RegistryFile, parse_sha256};
 pub(crate) use path::{digest_bytes, parse_digest, tagged_image};
 
 use crate::image::{ImagePartKind, NeededBy};

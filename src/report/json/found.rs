@@ -40,12 +40,13 @@ pub(crate) fn write_found_line(
     change: &'static str,
     metadata_changes: &[MetadataChange],
 ) -> io::Result<()> {
+    let member = MemberObject::of(&found.member);
     write_json(
         out,
         &FoundObject {
             archive: &found.archive,
             change,
-            member: MemberObject::of(&found.member),
+            member: if found.hides_digest { member.without_digest() } else { member },
             decoded: found.decoded.as_deref(),
             removed_in: found.removed_in.as_deref(),
             metadata_changes,

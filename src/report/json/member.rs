@@ -31,6 +31,9 @@ pub(crate) struct MemberObject<'a> {
 }
 
 impl<'a> MemberObject<'a> {
+    pub(crate) fn without_digest(self) -> Self {
+        Self { sha256: None, ..self }
+    }
     pub(crate) fn of(member: &'a ComparedMember<'a>) -> Self {
         Self {
             path: TextOrBytes::of(&member.path),

@@ -3,7 +3,7 @@
 mod text;
 
 use std::borrow::Cow;
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeMap;
 use std::io::{self, Write};
 
 use jiff::Timestamp;
@@ -51,7 +51,7 @@ pub struct ShownArchive {
     largest_files: Vec<Share>,
     databases: Vec<Database>,
     cluster: BTreeMap<String, Vec<String>>,
-    cluster_not_read: Option<Cow<'static, str>>,
+    cluster_not_read: Option<String>,
     /// It is `None` if no member could be read.
     private_keys: Option<PrivateKeys>,
 }
@@ -148,13 +148,8 @@ impl ShownArchive {
             largest_directories: overview.directories.into_iter().map(share).collect(),
             largest_files: overview.files.into_iter().map(share).collect(),
             databases: databases(verified),
-            cluster: overview
-                .cluster
-                .into_iter()
-                .map(|objects| (objects.kind, objects.names))
-                .chain(tagged_repositories(verified))
-                .collect(),
-            cluster_not_read: overview.unread_cluster.map(Cow::Borrowed),
+            cluster: overview.cluster,
+            cluster_not_read: overview.unread_cluster,
             private_keys: has_seen_keys.then_some(PrivateKeys {
                 members: secrets.members,
                 encrypted: secrets.encrypted,
@@ -218,13 +213,6 @@ fn products(verified: &Outcome) -> Vec<Product> {
         Product { title: escaped_message(&set.title), version, facts }
     })
     .collect()
-}
-
-/// Returns the repositories that have a tag in the metadata of DTR.
-fn tagged_repositories(verified: &Outcome) -> Option<(String, Vec<String>)> {
-    let images = verified.blobs.as_ref()?.images.iter();
-    let names: BTreeSet<&str> = images.filter_map(|image| Some(image.name.rsplit_once(':')?.0)).collect();
-    (!names.is_empty()).then(|| ("repositories".to_owned(), names.into_iter().map(escaped_message).collect()))
 }
 
 /// Returns the databases and their tables, beginning with the largest.

@@ -20,11 +20,7 @@ impl Checker<'_> {
     pub(super) fn entry(&mut self, id: &str, table: &mut TableReader<'_>) -> EntryRule {
         let paths = self.paths(table);
         let states_content = ["size", "kind", "with-content", "sha256"].iter().any(|key| table.has(key));
-        // `count.min` defaults to 1, even if `count.max` is given. A member is optional only with `count.min = 0`.
-        let count = match table.table("count") {
-            Some(count) => self.bounds(count, Quantity::Count),
-            None => Bounds { min: 1, max: None },
-        };
+        let count = self.count(table);
 
         let kinds = table.strings("kind").unwrap_or_default();
         let entry_kind = |word| self.word(word, "kind", EntryKind::ALL.map(|kind| (kind.as_str(), kind)));

@@ -86,8 +86,9 @@ impl Checker<'_> {
         self.check_inherited_detect();
         self.link_entries_to_relations();
 
-        let is_requirement =
-            |kind: &RuleKind| matches!(kind, RuleKind::Entry(_) | RuleKind::Forbidden(_) | RuleKind::Sequence(_));
+        let is_requirement = |kind: &RuleKind| {
+            matches!(kind, RuleKind::Entry(_) | RuleKind::Forbidden(_) | RuleKind::Object(_) | RuleKind::Sequence(_))
+        };
         let archive = &self.set.archive;
         let has_limit = archive.min_entries.is_some() || archive.max_age.is_some() || archive.min_size_ratio.is_some();
         let has_rules =

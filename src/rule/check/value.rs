@@ -93,6 +93,14 @@ impl Checker<'_> {
         }
     }
 
+    /// Reads `count`. Its `min` defaults to 1, even if `max` is given, so only `count.min = 0` makes a rule optional.
+    pub(super) fn count(&self, table: &mut TableReader<'_>) -> Bounds {
+        match table.table("count") {
+            Some(count) => self.bounds(count, Quantity::Count),
+            None => Bounds { min: 1, max: None },
+        }
+    }
+
     /// Reads `min` and `max`.
     pub(super) fn bounds(&self, mut table: TableReader<'_>, quantity: Quantity) -> Bounds {
         if !table.has("min") && !table.has("max") {

@@ -68,6 +68,8 @@ pub struct DeepResults {
     pub gaps: Gaps,
     /// Whether an inner archive is incremental, so that it only lists some of its files.
     pub has_inner_increment: bool,
+    /// Whether the archive has the encrypted log of a swarm, in which no text can be found.
+    pub has_raft_log: bool,
     /// The directory with all files.
     pub shared: SharedDirectory,
 }
@@ -249,6 +251,7 @@ impl DeepSearch {
         }
         self.results.replaced.append(&mut inner.replaced);
         self.results.has_inner_increment |= inner.has_inner_increment;
+        self.results.has_raft_log |= inner.has_raft_log;
         self.results.unsearchable += inner.unsearchable;
         self.results.gaps.merge(inner.gaps);
     }
@@ -293,6 +296,7 @@ impl Sink for DeepSearch {
             return MemberAction::Stop;
         }
         let path = normalized(entry.path);
+        self.results.has_raft_log |= veritar_core::parent_path(&path).ends_with(b"raft/wal-v3-encrypted");
         if self.is_document && document::is_markup(&path) {
             self.part = self.results.document_line.is_none().then(|| Box::new(PartSearch::of_part(&path)));
             return MemberAction::Read;

@@ -12,6 +12,7 @@
 
 mod chain;
 mod findings;
+mod objects;
 mod placement;
 mod salvage;
 mod selection;
@@ -28,6 +29,7 @@ use veritar_core::{Area, Charset, Finding, SecretProvider, escaped_path};
 use veritar_io::ArchivePath;
 
 use crate::archive::Archive;
+use crate::cluster_objects::ObjectQuery;
 use crate::compare::members::PathFilter;
 use crate::digest::HashAlgorithms;
 use crate::entry_points::{read_inside, verify};
@@ -85,6 +87,9 @@ pub struct ExtractOptions {
     /// The member to open at each level of nesting, if an inner archive is extracted.
     #[doc(hidden)]
     pub inside: Vec<Vec<u8>>,
+    /// Present if the objects of a cluster are extracted in place of the members.
+    #[doc(hidden)]
+    pub objects: Option<ObjectQuery>,
 }
 
 impl Default for ExtractOptions {
@@ -104,6 +109,7 @@ impl Default for ExtractOptions {
             stop: Arc::default(),
             charset: None,
             inside: Vec::new(),
+            objects: None,
         }
     }
 }
@@ -161,6 +167,10 @@ pub enum ExtractError {
     /// The archive exceeds one of the [`Limits`](veritar_core::Limits) for extraction. The message names it.
     #[error("{0}")]
     Limit(String),
+    /// The selected objects cannot be extracted together, or not from a stream.
+    #[doc(hidden)]
+    #[error("{0}")]
+    Selection(String),
     /// [`ExtractOptions::stop`] was set.
     #[error("cancelled")]
     Cancelled,
@@ -286,7 +296,7 @@ impl<'a> ExtractionJob<'a> {
         }
     }
 
-    /// Reads the archive, and reads it again if selected hard links need members that were skipped.
+    /// Reads the archive, and reads it again if an image or selected hard links need members that were skipped.
     fn read_with_originals(
         &self,
         ArchiveInput { archive, again }: ArchiveInput<'_>,
@@ -294,6 +304,9 @@ impl<'a> ExtractionJob<'a> {
     ) -> Result<Pass<'a>, ExtractError> {
         let mut pass = self.read_chain(archive, again, Originals::default(), secrets)?;
         let Some(open) = again else { return Ok(pass) };
+        if let Some(tree) = pass.tree.take_if(|tree| tree.image.is_some()) {
+            return self.read(open(), again, Destination::Begun(Box::new(tree)), secrets);
+        }
         for _ in 1..MAX_PASSES {
             let Some(Tree { unpacker, placement, .. }) = pass.tree.take_if(|tree| tree.placement.lacks_originals())
             else {
@@ -359,7 +372,10 @@ impl<'a> ExtractionJob<'a> {
         };
         let mut written = Ok(None);
         let mut outer = read_inside(archive, inside, &options, secrets, |archive, secrets| {
-            let (read, tree) = sink::read(archive, self, destination, lists, &options, secrets)?;
+            let (read, tree) = match &self.options.objects {
+                Some(query) => objects::read(archive, query, destination, again.is_some(), &options.read, secrets)?,
+                None => sink::read(archive, self, destination, lists, &options, secrets)?,
+            };
             written = tree;
             Ok(read)
         })?;

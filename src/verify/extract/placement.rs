@@ -149,7 +149,7 @@ impl<'a> Placement<'a> {
         self.chain.as_ref().map_or(Some(Cow::Borrowed(stored)), |chain| chain.final_path(stored).map(Cow::Owned))
     }
 
-    fn is_selected(&self, path: &[u8]) -> bool {
+    pub(super) fn is_selected(&self, path: &[u8]) -> bool {
         self.selection.contains(&normalized(&self.decoded(path)))
     }
 

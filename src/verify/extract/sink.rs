@@ -10,6 +10,7 @@ use veritar_io::{Chunk, Scratch};
 use super::placement::Placement;
 use super::{ExtractError, ExtractionJob, Policy};
 use crate::archive::Archive;
+use crate::cluster_objects::Image;
 use crate::error::Error;
 use crate::options::VerifyOptions;
 use crate::read::verification::new_verifier;
@@ -30,13 +31,39 @@ pub(super) struct Tree<'a> {
     pub(super) originals: u64,
     /// Whether reading has stopped early, because the target cannot hold a member.
     pub(super) is_abandoned: bool,
+    /// The image whose blobs a second pass has to copy.
+    pub(super) image: Option<Box<Image>>,
 }
 
 /// The tree that the members of an archive go into.
 pub(super) enum Destination<'a> {
     New(Box<Placement<'a>>),
-    /// The newer archives of a chain have begun this tree.
+    /// The newer archives of a chain, or the first pass for an image, have begun this tree.
     Begun(Box<Tree<'a>>),
+}
+
+impl<'a> Destination<'a> {
+    pub(super) fn into_tree(self, metadata: MetadataPolicy) -> Result<Tree<'a>, UnpackError> {
+        match self {
+            Self::New(placement) => Tree::new(*placement, metadata),
+            Self::Begun(tree) => Ok(*tree),
+        }
+    }
+}
+
+impl ReadArchive {
+    pub(super) fn for_extraction(archive: &Archive) -> Self {
+        Self {
+            file_name: archive.file_name().map(str::to_owned),
+            modified: archive.modified(),
+            location: archive.location.clone(),
+            split: archive.split.clone(),
+            records: archive.records.clone(),
+            directories: archive.lists.clone(),
+            is_for_extraction: true,
+            ..Self::default()
+        }
+    }
 }
 
 /// The tree if the archive was read to its end and is not forged, or the error that stopped the writing.
@@ -57,7 +84,14 @@ impl<'a> Tree<'a> {
             // These files lack the directories whose modes protected them.
             unpacker.reserve_directory(&placement.staging.path_in_tree(&damaged.directory), 0o700)?;
         }
-        Ok(Self { unpacker, placement, counts: MemberCounts::default(), originals: 0, is_abandoned: false })
+        Ok(Self {
+            unpacker,
+            placement,
+            counts: MemberCounts::default(),
+            originals: 0,
+            is_abandoned: false,
+            image: None,
+        })
     }
 
     /// Begins to write `entry`. Returns false if it is not selected, or is refused.
@@ -107,16 +141,7 @@ pub(super) fn read<'a>(
     secrets: &mut dyn SecretProvider,
 ) -> Result<(ReadArchive, Written<'a>), Error> {
     let archive = archive.with_sidecars(&options.read)?;
-    let mut read = ReadArchive {
-        file_name: archive.file_name().map(str::to_owned),
-        modified: archive.modified(),
-        location: archive.location.clone(),
-        split: archive.split.clone(),
-        records: archive.records.clone(),
-        directories: archive.lists.clone(),
-        is_for_extraction: true,
-        ..ReadArchive::default()
-    };
+    let mut read = ReadArchive::for_extraction(&archive);
 
     // Writing a hole costs nothing, so its size needs no limit.
     let mut read_options = options.read.clone();
@@ -130,11 +155,7 @@ pub(super) fn read<'a>(
         (false, true) => MetadataPolicy::Privileged,
         (false, false) => MetadataPolicy::Unprivileged,
     };
-    let tree = match destination {
-        Destination::New(placement) => Tree::new(*placement, metadata),
-        Destination::Begun(tree) => Ok(*tree),
-    };
-    let mut tree = match tree {
+    let mut tree = match destination.into_tree(metadata) {
         Ok(tree) => tree,
         Err(error) => return Ok((read, Err(error.into()))),
     };

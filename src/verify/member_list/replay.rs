@@ -39,7 +39,11 @@ pub struct StoredMember<'a> {
     notes: &'a [(u64, Note<'a>)],
 }
 
-impl StoredMember<'_> {
+impl<'a> StoredMember<'a> {
+    /// Describes a member without findings and further times.
+    pub(crate) fn new(entry: Entry<'a>, digests: Option<Digests>) -> Self {
+        Self { entry, times: OtherTimes::default(), digests, notes: &[] }
+    }
     /// Returns the findings about the member.
     pub fn findings(&self) -> impl Iterator<Item = Finding> {
         self.notes.iter().filter_map(|(_, note)| match note {

@@ -177,6 +177,15 @@ impl<T> Settled<T> {
         Ok(Settled { value: self.value.map(convert).transpose()?, outcome: self.outcome })
     }
 
+    /// Like [`Self::try_map`], but `convert` can add findings.
+    pub(crate) fn try_map_with_outcome<U, E>(
+        mut self,
+        convert: impl FnOnce(T, &mut ReadOutcome) -> Result<U, E>,
+    ) -> Result<Settled<U>, E> {
+        let value = self.value.map(|value| convert(value, &mut self.outcome)).transpose()?;
+        Ok(Settled { value, outcome: self.outcome })
+    }
+
     /// Returns the outcome and the value, even for a damaged archive.
     ///
     /// The value is `None` if there was no tar to read, if a layer failed its authentication, or if the sink stopped

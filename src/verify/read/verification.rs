@@ -144,7 +144,7 @@ fn read_without_sidecars(
         if let Some(time) = backup_time.or(read.read_outcome.records.backup_time()) {
             evaluator.set_backup_time(time);
         }
-        if evaluator.needs_unlock_key() {
+        if evaluator.needs_unlock_key() || survey.as_ref().is_some_and(|survey| survey.needs_unlock_key()) {
             let keys = secrets.unlock_keys().map_err(Error::Secret)?;
             if let Some(survey) = survey {
                 survey.set_unlock_keys(&keys);

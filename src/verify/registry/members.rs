@@ -9,14 +9,15 @@ use veritar_core::{Entry, EntryKind, Limits, from_hex, normalized};
 use veritar_history::document::{Blob, RegistryBlobs, digest_prefix};
 use veritar_probe::ContentBuffer;
 
-use super::tables::{ImageTables, Table};
+use super::rows::{ImageRow, ImageTable};
+use super::tables::ImageTables;
 
 /// Lists the blobs of a registry while an archive is verified.
 pub(crate) struct BlobLister {
     stored: Vec<Blob>,
     tables: ImageTables,
     /// The table and the content of the row that is being read.
-    row: Option<(Table, ContentBuffer)>,
+    row: Option<(ImageTable, ContentBuffer)>,
     /// Whether the archive is a backup of a registry.
     is_registry: bool,
     max_row_bytes: u64,
@@ -49,15 +50,15 @@ impl BlobLister {
                 }
                 let place = match *kind {
                     b"id" => Blob::place_of_id(name),
-                    b"sha256" => Blob::place_of_digest(&parse_digest(std::str::from_utf8(name).ok()?)?),
+                    b"sha256" => Blob::place_of_digest(&digest_prefix(&from_hex::<32>(name)?)),
                     _ => return None,
                 };
                 self.is_registry = true;
                 Some(Blob { sha256: Blob::UNKNOWN, place, bytes: entry.size })
             }
-            [.., b"rethink", table, _] if entry.kind.is_file() => {
+            [.., b"rethink", _, _] if entry.kind.is_file() => {
                 self.is_registry = true;
-                let table = Table::from_name(table)?;
+                let table = ImageTable::of_row(&path)?;
                 self.row = Some((table, ContentBuffer::with_limit(self.max_row_bytes)));
                 None
             }
@@ -80,8 +81,9 @@ impl BlobLister {
         }
         if let Ok(bytes) = row.into_bytes()
             && let Ok(row) = serde_json::from_slice::<Value>(&bytes)
+            && let Some(row) = ImageRow::of(table, &row)
         {
-            self.tables.add(table, &row);
+            self.tables.add(row);
         }
     }
 
@@ -105,9 +107,4 @@ impl BlobLister {
     fn is_full(&self) -> bool {
         (self.stored.len() + self.tables.items()) as u64 >= self.max_items
     }
-}
-
-/// Parses a SHA-256 in hexadecimal, and returns its first half.
-pub(super) fn parse_digest(digits: &str) -> Option<[u8; 16]> {
-    Some(digest_prefix(&from_hex::<32>(digits.as_bytes())?))
 }

@@ -6,8 +6,10 @@
 //! The metadata also shows how many tags each repository has.
 
 mod members;
+mod rows;
 mod tables;
 mod tags;
 
 pub(crate) use members::BlobLister;
+pub use rows::{BlobReference, BlobRow, ImageRow, ImageTable, ManifestRow, TagRow, split_manifest_key};
 pub(crate) use tags::TagCounter;

@@ -11,34 +11,14 @@
 
 use std::collections::{HashMap, HashSet};
 
-use base64::Engine as _;
-use base64::prelude::BASE64_STANDARD;
 use serde_json::Value;
 use veritar_core::escaped_short;
 use veritar_history::document::{Blob, RegistryBlobs, TaggedImage, digest_prefix};
 
-use super::members::parse_digest;
+use super::rows::{BlobReference, BlobRow, ImageRow, ManifestRow, split_manifest_key};
 
 /// The maximum length of a primary key. It is ample, because a repository name has at most 255 characters.
 const MAX_KEY_BYTES: usize = 1024;
-
-#[derive(Debug, Clone, Copy)]
-pub(super) enum Table {
-    Tags,
-    Manifests,
-    Blobs,
-}
-
-impl Table {
-    pub(super) fn from_name(name: &[u8]) -> Option<Self> {
-        match name {
-            b"tags" => Some(Self::Tags),
-            b"manifests" => Some(Self::Manifests),
-            b"blobs" => Some(Self::Blobs),
-            _ => None,
-        }
-    }
-}
 
 /// The collected rows of the three tables. Rows can arrive in any order.
 #[derive(Default)]
@@ -82,34 +62,29 @@ impl ImageTables {
         self.items
     }
 
-    /// Adds a row. Returns `None` if the row lacks a required value.
-    pub(super) fn add(&mut self, table: Table, row: &Value) -> Option<()> {
-        match table {
-            Table::Tags if is_deleted(row) => {}
-            Table::Tags => {
-                let (name, manifest) = (escaped_short(row["pk"].as_str()?.as_bytes()), row["digestPK"].as_str()?);
+    pub(super) fn add(&mut self, row: ImageRow<'_>) {
+        match row {
+            ImageRow::Tag(tag) => {
+                let name = escaped_short(tag.name.as_bytes());
                 // The numbers that are added to `items` estimate the memory for a row, in units of 50 bytes.
                 self.items += 2 + name.len() / 50;
-                self.tags.push(Tag { name, pushed: parse_time(&row["updatedAt"]), manifest: manifest_key(manifest) });
+                self.tags.push(Tag { name, pushed: tag.pushed, manifest: manifest_key(tag.manifest) });
             }
-            Table::Manifests => {
-                let key = row["pk"].as_str().filter(|key| key.len() <= MAX_KEY_BYTES)?;
-                // A tag may name the manifest by its repository, even if the primary key begins with something else.
-                let rebuilt = row["repository"].as_str().zip(key.rsplit_once('@'));
-                let rebuilt = rebuilt.map(|(repository, (_, digest))| format!("{repository}@{digest}"));
-                for key in rebuilt.as_deref().filter(|rebuilt| *rebuilt != key).into_iter().chain([key]) {
-                    let manifest = Manifest::new(key, row);
+            ImageRow::Manifest(row) if row.key.len() <= MAX_KEY_BYTES => {
+                let other_key = row.key_in_repository().filter(|key| key != row.key);
+                for key in other_key.as_deref().into_iter().chain([row.key]) {
+                    let manifest = Manifest::new(key, &row);
                     self.items += 4 + manifest.needed.len() + manifest.foreign.len() + manifest.platforms.len();
                     self.manifests.insert(manifest_key(key), manifest);
                 }
             }
-            Table::Blobs => {
-                let place = Blob::place_of_id(row["id"].as_str()?.as_bytes());
+            ImageRow::Blob(BlobRow { id, blob, .. }) => {
                 self.items += 1;
-                self.blobs.push(Blob { place, ..blob(&row["sha256sum"], &row["size"])? });
+                self.blobs
+                    .push(Blob { place: Blob::place_of_id(id.as_bytes()), ..by_digest(&blob.sha256, blob.bytes) });
             }
+            ImageRow::Manifest(_) | ImageRow::DeletedTag => {}
         }
-        Some(())
     }
 
     /// Sorts the blobs into those that tagged images need, unused ones, and optional ones. Each is listed only once.
@@ -194,48 +169,32 @@ impl BlobLocations<'_> {
 }
 
 impl Manifest {
-    fn new(key: &str, row: &Value) -> Self {
-        let (repository, own_digest) = key.rsplit_once('@').unwrap_or_default();
-        let layers = || row["layers"].as_array().into_iter().flatten();
-        // Old versions list only the digests of the layers.
-        let layer = |layer: &Value| blob(if layer.is_string() { layer } else { &layer["digest"] }, &layer["size"]);
-        let is_foreign = |layer: &&Value| layer["urls"].as_array().is_some_and(|urls| !urls.is_empty());
-        let config = blob(&row["configDigest"], &Value::Null);
-        let needed = config.into_iter().chain(layers().filter(|layer| !is_foreign(layer)).filter_map(layer)).collect();
-        // A manifest without layers is an index of platforms. Only the original document in `payload` lists them.
-        let platforms = if layers().next().is_none() { platforms(&row["payload"]) } else { Vec::new() };
+    fn new(key: &str, row: &ManifestRow<'_>) -> Self {
+        let (repository, _) = key.rsplit_once('@').unwrap_or_default();
+        let blobs = |is_foreign: bool| {
+            let blobs = row.blobs().filter(|blob| blob.is_foreign == is_foreign);
+            blobs.map(|BlobReference { sha256, bytes, .. }| by_digest(&sha256, bytes)).collect()
+        };
+        let platforms = if row.has_layers() { Vec::new() } else { platforms(row) };
         Self {
-            blob: blob(&Value::from(own_digest), &Value::Null),
-            is_deleted: is_deleted(row),
-            needed,
-            foreign: layers().filter(is_foreign).filter_map(layer).collect(),
+            blob: split_manifest_key(key).map(|(_, sha256)| by_digest(&sha256, 0)),
+            is_deleted: row.is_deleted,
+            needed: blobs(false),
+            foreign: blobs(true),
             platforms: platforms.iter().map(|digest| manifest_key(&format!("{repository}@{digest}"))).collect(),
         }
     }
 }
 
-/// Returns the digests in an index of manifests. `payload` holds that index in base64.
-fn platforms(payload: &Value) -> Vec<String> {
-    let text = payload.as_str().or_else(|| payload["data"].as_str()).unwrap_or_default();
-    let index = BASE64_STANDARD.decode(text).ok().and_then(|bytes| serde_json::from_slice::<Value>(&bytes).ok());
+/// Returns the digests in an index of manifests.
+fn platforms(row: &ManifestRow<'_>) -> Vec<String> {
+    let index = row.payload().and_then(|bytes| serde_json::from_slice::<Value>(&bytes).ok());
     let manifests = index.as_ref().and_then(|index| index["manifests"].as_array()).into_iter().flatten();
     manifests.filter_map(|manifest| manifest["digest"].as_str().map(str::to_owned)).collect()
 }
 
-/// Describes a blob that is stored under its digest. `sha256` has the form `sha256:0123…`.
-fn blob(sha256: &Value, bytes: &Value) -> Option<Blob> {
-    let sha256 = parse_digest(sha256.as_str()?.strip_prefix("sha256:")?)?;
-    Some(Blob { sha256, place: Blob::place_of_digest(&sha256), bytes: bytes.as_u64().unwrap_or_default() })
-}
-
-fn is_deleted(row: &Value) -> bool {
-    row["deleted"].as_bool().unwrap_or_default()
-}
-
-/// Converts a time to seconds since 1970. It is either a RethinkDB time object or a string in RFC 3339.
-fn parse_time(value: &Value) -> Option<i64> {
-    match value["epoch_time"].as_f64() {
-        Some(seconds) => Some(seconds as i64),
-        None => Some(value.as_str()?.parse::<jiff::Timestamp>().ok()?.as_second()),
-    }
+/// Describes a blob that is stored under its digest.
+fn by_digest(sha256: &[u8; 32], bytes: u64) -> Blob {
+    let sha256 = digest_prefix(sha256);
+    Blob { sha256, place: Blob::place_of_digest(&sha256), bytes }
 }

@@ -3,7 +3,6 @@
 //! The rules already parse each row of the table `tags`, and their probe reports the repository as a reference. The
 //! counts come from those results, so no row is parsed for them.
 
-use veritar_core::{base_name, parent_path};
 use veritar_history::TagCounts;
 use veritar_probe::{Evidence, ProbeResult};
 
@@ -21,14 +20,13 @@ pub(crate) struct TagCounter {
     understood_rows: u64,
 }
 
-/// Returns the table that a member such as `dtr-backup-v2.9.4/rethink/tags/0` is a row of.
+/// Returns the table that a member is a row of.
 fn table_of_row(path: &[u8]) -> Option<&[u8]> {
     // This rules out most members of other archives at once.
     if !path.last()?.is_ascii_digit() {
         return None;
     }
-    let directory = parent_path(path);
-    (base_name(parent_path(directory)) == b"rethink").then(|| base_name(directory))
+    super::rows::table_of_row(path)
 }
 
 impl TagCounter {

@@ -96,6 +96,9 @@ impl ReadArchive {
         {
             evaluator.set_incremental();
         }
+        if let (Some(survey), Some(evaluator)) = (&mut verified.survey, &mut verified.evaluator) {
+            survey.finish_objects(evaluator, self.read_outcome.proves_objects());
+        }
         let mut evaluation = verified.evaluator.take().map(|evaluator| evaluator.finish(&facts)).unwrap_or_default();
         let applied = applied_rule_sets(&evaluation, options);
         if let Some(mut restored) = restored {

@@ -13,9 +13,8 @@ use std::thread::{Scope, ScopedJoinHandle};
 use bytes::Bytes;
 use veritar_archive::{HEAD_BYTES, MemberAction, Sink};
 use veritar_core::{Entry, EntryKind, Finding, Limits, OtherTimes, UNKNOWN_SIZE, to_u64};
-use veritar_io::{Chunk, touch_pages};
+use veritar_io::{Chunk, cleared_on_drop, touch_pages};
 use veritar_rule::ExtractionCheck;
-use zeroize::Zeroizing;
 
 use super::member::{MemberStart, as_directory, is_deleted_directory};
 use super::member_batch::MemberBatch;
@@ -191,25 +190,9 @@ fn join(pieces: &mut Vec<Bytes>) -> Bytes {
     if pieces.len() <= 1 {
         return pieces.pop().unwrap_or_default();
     }
-    let joined = JoinedPieces(Zeroizing::new(pieces.concat()));
+    let joined = cleared_on_drop(pieces.concat());
     pieces.clear();
-    Bytes::from_owner(joined)
-}
-
-/// The content may be a secret.
-struct JoinedPieces(Zeroizing<Vec<u8>>);
-
-impl AsRef<[u8]> for JoinedPieces {
-    fn as_ref(&self) -> &[u8] {
-        &self.0
-    }
-}
-
-impl Drop for JoinedPieces {
-    fn drop(&mut self) {
-        // `Zeroizing` clears elements one by one, but spare capacity all at once.
-        self.0.clear();
-    }
+    joined
 }
 
 impl Sink for Pipeline<'_, '_> {

@@ -1,9 +1,10 @@
 //! `veritar cat`: writes one member, or the decrypted tar, to standard output.
 
 mod member_writer;
+mod object;
 mod terminal_guard;
 
-use std::io::Write as _;
+use std::io::Write;
 use std::os::unix::ffi::OsStrExt as _;
 
 use clap::{Args as ClapArgs, ValueHint};
@@ -18,11 +19,11 @@ use veritar_verify::{
 
 use crate::cli::args::archive_path::file_parser;
 use crate::cli::args::secrets::Secrets;
-use crate::cli::args::{AcceptArgs, CharsetArgs, ReadArgs, options};
+use crate::cli::args::{AcceptArgs, CharsetArgs, MetadataArgs, ReadArgs, options};
 use crate::cli::read::archive_files::ArchiveFiles;
-use crate::cli::read::charset;
-use crate::cli::read::inspect::{self, ArchiveCount};
+use crate::cli::read::inspect::{self, ArchiveCount, Inspected, Unreported};
 use crate::cli::read::member_names::{MemberNames, may_lead_into_archive};
+use crate::cli::read::{charset, objects};
 use crate::cli::terminal::exit::{CliError, Exit};
 use crate::cli::terminal::output;
 use member_writer::{MemberWriter, WantedCopy};
@@ -32,6 +33,9 @@ const EXAMPLES: &str = "\
 Examples:
   # Show one file from a backup
   veritar cat backup.tar.gz app/app.yml
+
+  # Show a config of a Swarm
+  veritar cat --objects swarm.tgz swarm/configs/nginx.conf
 
   # Decrypt a backup, and save the tar
   veritar cat backup.tar.gpg --passphrase-file passphrase > backup.tar
@@ -60,6 +64,14 @@ pub(crate) struct Cat {
     /// other binary data to a terminal, so redirect the output to a file or a pipe.
     #[arg(value_name = "MEMBER")]
     pub(crate) member: Option<std::ffi::OsString>,
+    /// Write an object of a cluster instead of a file
+    ///
+    /// MEMBER is then a path from `veritar list --objects`. A secret, a config or a key of etcd gives its value, a tag
+    /// its manifest, and a service, a network or a node its settings as JSON.
+    #[arg(long, requires = "member", conflicts_with = "salvage")]
+    objects: bool,
+    #[command(flatten)]
+    metadata: MetadataArgs,
     /// Further volumes of the archive, in order
     ///
     /// An archive can be split into several files, called volumes, by `tar --multi-volume` or `split`. Give the first
@@ -89,15 +101,39 @@ pub(crate) fn run(args: &Cat) -> Result<Exit, CliError> {
     args.names.check(files.can_be_read_again())?;
     let mut secrets = Secrets::gather(&args.reading.keys, files.has_standard_input())?;
     let mut names = MemberNames { inside: options::inside(&args.reading), paths: vec![member.to_vec()] };
-    let mut name = MemberName::new(member, args, &files, &options, &mut secrets)?;
+    let read = if args.objects {
+        match objects::query_to_fetch(&names.paths, args.metadata.path(), &severities, &options, &mut secrets)? {
+            Ok(query) => object::write(args, member, &query, &files, &options, &mut secrets)?,
+            Err(exit) => return Ok(exit),
+        }
+    } else {
+        write_member(args, member, &mut names, &files, &options, &mut secrets)?
+    };
+    report(args, member, &names, read.report(ArchiveCount::One, &severities)?)
+}
+
+/// Standard output.
+type Output = TerminalGuard<Box<dyn Write>>;
+
+/// Writes the file that the user has named `member`. If that is no path, `names` gets the one that it stands for.
+fn write_member(
+    args: &Cat,
+    member: &[u8],
+    names: &mut MemberNames,
+    files: &ArchiveFiles,
+    options: &ReadOptions,
+    secrets: &mut Secrets,
+) -> Result<Unreported<MemberWriter<Output>>, CliError> {
+    let mut name = MemberName::new(member, args, files, options, secrets)?;
     charset::report_guess(name.charset, &args.archive.name());
 
     let mut wanted = if files.can_be_read_again() { WantedCopy::Last } else { WantedCopy::Number(1) };
-    let inspected = loop {
+    loop {
         let options = ReadOptions { progress: Default::default(), ..options.clone() };
         let new_writer = |reader: &ArchiveReader| {
             let wanted = if reader.is_single_file() { WantedCopy::Number(1) } else { wanted };
-            MemberWriter::new(TerminalGuard::new(output::raw()), name.clone(), SimilarPaths::new(member), wanted)
+            let out: Output = TerminalGuard::new(Box::new(output::raw()));
+            MemberWriter::new(out, name.clone(), SimilarPaths::new(member), wanted)
         };
         let (mut unwritten, mut may_resolve) = (None, false);
         let finish = |writer| {
@@ -108,28 +144,31 @@ pub(crate) fn run(args: &Cat) -> Result<Exit, CliError> {
         };
         let archive = files.open(&options);
         let _bar = inspect::progress_bar(&archive, &args.reading, &options);
-        let read = inspect::read_with(
-            archive,
-            Reliance::Content,
-            &names.inside,
-            &options,
-            &mut secrets,
-            |archive, secrets| {
+        let read =
+            inspect::read_with(archive, Reliance::Content, &names.inside, &options, secrets, |archive, secrets| {
                 let reader = ArchiveReader::open(archive, &options, secrets)?;
                 let writer = new_writer(&reader);
                 reader.read_checked(writer, finish, &options)
-            },
-        )?;
+            })?;
 
         if let Some(copy) = unwritten {
             wanted = copy;
-        } else if may_resolve && let Some(resolved) = names.resolved(&files, &options, &mut secrets)? {
+        } else if may_resolve && let Some(resolved) = names.resolved(files, &options, secrets)? {
             name.paths = resolved.paths.iter().map(|path| comparable(path)).collect();
-            names = resolved;
+            *names = resolved;
         } else {
-            break read.report(ArchiveCount::One, &severities)?;
+            return Ok(read);
         }
-    };
+    }
+}
+
+/// Reports the findings about the archive, and says why `member` was not written.
+fn report(
+    args: &Cat,
+    member: &[u8],
+    names: &MemberNames,
+    inspected: Inspected<MemberWriter<Output>>,
+) -> Result<Exit, CliError> {
     let archive_name = inspected.archive.as_ref().map(|archive| archive.outcome.archive.clone()).unwrap_or_default();
     let (condition, written) = inspected.conclude();
     let exit = Exit::from(condition);
@@ -152,13 +191,22 @@ pub(crate) fn run(args: &Cat) -> Result<Exit, CliError> {
         return Ok(exit);
     }
 
+    // The findings have said why the object is unknown.
+    if args.objects && exit != Exit::Pass {
+        return Ok(exit);
+    }
+
     // Suggested paths must begin with the inner archives that the typed one has named.
     let named_archives = names.inside.iter().skip(args.reading.inside.len());
     let prefix: Vec<u8> = named_archives.flat_map(|archive| [archive, b"!".as_slice()].concat()).collect();
     let problem = if writer.matches == 0 {
         let archive_name = if prefix.is_empty() { archive_name } else { args.archive.name().to_string() };
-        let list = if may_lead_into_archive(member) { "veritar list --nested" } else { "veritar list" };
-        format!("{} has no member {path}; `{list}` shows all members", escaped(archive_name.as_bytes()))
+        let (kind, list) = match args.objects {
+            true => ("object", "veritar list --objects"),
+            false if may_lead_into_archive(member) => ("member", "veritar list --nested"),
+            false => ("member", "veritar list"),
+        };
+        format!("{} has no {kind} {path}; `{list}` shows all {kind}s", escaped(archive_name.as_bytes()))
     } else if writer.directory.is_some() {
         format!("{path} is a directory, and `veritar cat` writes only files")
     } else {

@@ -16,13 +16,13 @@ use std::sync::Arc;
 use clap::{Args as ClapArgs, ValueEnum, ValueHint};
 use veritar_audit::{BatchProgress, CatalogEntry};
 use veritar_core::{ArchiveCondition, Entry};
-use veritar_history::SharedDirectory;
+use veritar_history::{SharedDirectory, UcpDirectory};
 use veritar_io::ArchivePath;
 use veritar_report::{Compared, ComparedSides, DiffResult, write_diff, write_diff_document};
 use veritar_verify::{
     Archive, ComparedMember, ContentHasher, ContentSummary, Digests, Error, HashAlgorithms, MemberComparison,
-    MemberDigester, PathFilter, Progress, Property, ReadOptions, ReadOutcome, Record, Reliance, StoredList,
-    StoredMember, TooManyMembers, WithUnchanged,
+    MemberDigester, ObjectQuery, ObjectUse, PathFilter, Progress, Property, ReadOptions, ReadOutcome, Record, Reliance,
+    StoredList, StoredMember, TooManyMembers, WithUnchanged,
 };
 
 use crate::cli::args::archive_path::path_parser;
@@ -32,6 +32,7 @@ use crate::cli::args::{AcceptArgs, ReadArgs, ReportFormat, options};
 use crate::cli::read::archive_files::ArchiveFiles;
 use crate::cli::read::inspect::{self, ArchiveCount};
 use crate::cli::read::member_source::{MemberSource, SavedListing, SourceKind, warn_about_listed_archive};
+use crate::cli::read::objects;
 use crate::cli::read::stored::Stored;
 use crate::cli::terminal::exit::{CliError, Exit};
 use crate::cli::terminal::output;
@@ -44,6 +45,9 @@ const EXAMPLES: &str = "\
 Examples:
   # Show what changed between two backups
   veritar diff monday.tar.gz tuesday.tar.gz
+
+  # Show which services, secrets, keys of etcd and tags have changed
+  veritar diff --objects monday.tar.gz tuesday.tar.gz
 
   # Find the files that a backup lacks, apart from the cache
   veritar diff app.tar.gz /srv/app --exclude cache
@@ -67,6 +71,12 @@ pub(crate) struct Diff {
     /// The directory can also be the first argument.
     #[arg(value_name = "NEW", value_hint = ValueHint::AnyPath, value_parser = path_parser())]
     pub(crate) new: ArchivePath,
+    /// Compare the objects of a cluster instead of the files
+    ///
+    /// These are the services, secrets, configs, networks and nodes of a Swarm, the keys of an etcd snapshot, and the
+    /// tags of a registry. veritar compares only their content. OLD and NEW must be archives.
+    #[arg(long, conflicts_with_all = ["ignore", "strip_components"])]
+    objects: bool,
     /// Do not compare these properties
     ///
     /// Separate several properties with commas. If you ignore `content`, veritar computes no digests.
@@ -150,7 +160,7 @@ pub(crate) fn run(args: &Diff) -> Result<Exit, CliError> {
     }
     let filter = PathFilter::new(&args.only, &args.exclude).map_err(|invalid| CliError::Usage(invalid.to_string()))?;
     let secrets = Secrets::gather(&args.reading.keys, args.old.is_standard_input() || args.new.is_standard_input())?;
-    let stored = &Stored::open(&args.stored, &args.reading, &options)?;
+    let stored = &if args.objects { Stored::default() } else { Stored::open(&args.stored, &args.reading, &options)? };
     let last_read = ReadFacts::default();
     let reader = SideReader {
         args,
@@ -165,6 +175,10 @@ pub(crate) fn run(args: &Diff) -> Result<Exit, CliError> {
     };
     patterns::warn_if_inner(&args.only);
     let (exit, archives) = match archive_and_directory {
+        Some((_, directory)) if args.objects => {
+            let directory = veritar_core::escaped_path(directory);
+            return Err(CliError::Usage(format!("--objects compares two archives, but {directory} is a directory")));
+        }
         Some(_) if args.strip_components > 0 => {
             return Err(CliError::Usage(
                 "--strip-components needs two archives; with a directory, use --prefix".to_owned(),
@@ -202,19 +216,26 @@ fn compare_sides(mut reader: SideReader<'_>, filter: &PathFilter) -> Result<Exit
         return show(Compared::Content(old, new), &reader);
     }
 
-    let comparison = Rc::new(RefCell::new(MemberComparison::new(ignored(args), reader.options.limits.compared_bytes)));
+    let comparison = MemberComparison::new(ignored(args), reader.options.limits.compared_bytes);
+    let comparison = Rc::new(RefCell::new(if args.objects { comparison.of_objects() } else { comparison }));
     let mut shared = <[SharedDirectory; 2]>::default();
-    let below_top = |member: ComparedMember<'static>, shared: &mut SharedDirectory| {
-        shared.add(&Entry::new(&member.path, member.kind));
+    let mut ucp_directories = <[UcpDirectory; 2]>::default();
+    let mut below_top = |mut member: ComparedMember<'static>, side: usize| {
+        shared[side].add(&Entry::new(&member.path, member.kind));
+        if !args.objects
+            && let Some(path) = ucp_directories[side].stable_path(&member.path)
+        {
+            member.path = path.into();
+        }
         top_directory::stripped(member, args.strip_components)
     };
-    let add_old = |member| below_top(member, &mut shared[0]).map_or(Ok(()), |old| comparison.borrow_mut().add_old(old));
+    let add_old = |member| below_top(member, 0).map_or(Ok(()), |old| comparison.borrow_mut().add_old(old));
     if !reader.members(old, add_old)? {
         return Ok(reader.exit);
     }
     let old_condition = reader.last_condition;
     reader.unchanged_to = Some(Rc::clone(&comparison));
-    let add_new = |member| below_top(member, &mut shared[1]).map_or(Ok(()), |new| comparison.borrow_mut().add_new(new));
+    let add_new = |member| below_top(member, 1).map_or(Ok(()), |new| comparison.borrow_mut().add_new(new));
     if !reader.members(new, add_new)? {
         return Ok(reader.exit);
     }
@@ -230,7 +251,7 @@ fn compare_sides(mut reader: SideReader<'_>, filter: &PathFilter) -> Result<Exit
         reader.exit = reader.exit.worse(Exit::Fail);
     }
     let exit = show(Compared::Members(&differences), &reader)?;
-    if args.strip_components == 0 && exit != Exit::Pass {
+    if args.strip_components == 0 && !args.objects && exit != Exit::Pass {
         top_directory::suggest_stripping(&shared);
     }
     Ok(exit)
@@ -263,9 +284,11 @@ fn archive_and_directory(args: &Diff) -> Result<Option<(&ArchivePath, &Path)>, C
 
 fn ignored(args: &Diff) -> Vec<Property> {
     let mut ignored: Vec<Property> = args.ignore.iter().copied().map(Property::from).collect();
-    if args.content_only {
+    if args.content_only || args.objects {
         ignored.extend([Property::Mode, Property::Owner, Property::Mtime, Property::Attributes]);
     }
+    // The metadata of DTR need not have the size of a manifest.
+    ignored.extend(args.objects.then_some(Property::Size));
     ignored
 }
 
@@ -322,6 +345,9 @@ impl Side {
         // The version of an archive is taken before it is opened, so that a change in between is noticed.
         let (entry, options) = (reader.stored.entry(path), &reader.options);
         let source = MemberSource::open(path)?;
+        if reader.args.objects {
+            objects::require_archive(path, source.kind)?;
+        }
         source.warn_if_signature_is_required(options);
         let content = match source.kind {
             SourceKind::Archive => SideContent::Archive(Box::new(source.into_archive())),
@@ -497,6 +523,18 @@ impl SideReader<'_> {
                 None => ControlFlow::Continue(()),
             };
             list.replay_with_unchanged(None, &mut add, &add_unchanged)?.try_map(|_| Ok::<_, CliError>(()))?.into()
+        } else if self.args.objects {
+            let query = ObjectQuery::new(&self.args.only, ObjectUse::List);
+            objects::read(archive, &query, &inside, &options, &mut self.secrets)?.try_map(|objects| {
+                for object in objects.iter() {
+                    let Some(value) = select(&object.entry()) else { continue };
+                    let digests = object.digests().map_err(|error| Error::Input { archive: name.clone(), error })?;
+                    if receive(value, digests).is_break() {
+                        break;
+                    }
+                }
+                Ok(())
+            })?
         } else {
             let archive = archive.listed_in(side.entry.as_ref().map(CatalogEntry::target));
             let new_sink = |_: &_| WithUnchanged::new(MemberDigester::new(&options, select, receive), &add_unchanged);

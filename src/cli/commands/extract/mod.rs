@@ -28,10 +28,10 @@ use crate::cli::args::archive_path::file_parser;
 use crate::cli::args::given_records::{self, GivenRecords};
 use crate::cli::args::inputs::Inputs;
 use crate::cli::args::secrets::Secrets;
-use crate::cli::args::{AcceptArgs, CharsetArgs, ReadArgs, ReportFormat, options};
+use crate::cli::args::{AcceptArgs, CharsetArgs, MetadataArgs, ReadArgs, ReportFormat, options};
 use crate::cli::read::archive_files::ArchiveFiles;
-use crate::cli::read::charset;
 use crate::cli::read::member_names::MemberNames;
+use crate::cli::read::{charset, objects};
 use crate::cli::terminal::exit::{CliError, Exit};
 use crate::cli::terminal::output;
 use crate::cli::terminal::progress::Bar;
@@ -48,6 +48,9 @@ Examples:
 
   # Extract one directory and all certificates
   veritar extract backup.tar.gz app/config '*.pem' --to restored
+
+  # Get an image back from the backup of a registry
+  veritar extract --objects images.tar registry/shop/web:2.1 --to web
 
   # Get what is left of a damaged archive
   veritar extract backup.tar.gz --to restored --salvage
@@ -74,6 +77,14 @@ pub(crate) struct ExtractArgs {
     /// Target directory, which must be new or empty
     #[arg(long, value_name = "DIRECTORY", value_hint = ValueHint::DirPath, visible_short_alias = 'C')]
     to: PathBuf,
+    /// Extract the objects of a cluster instead of the files
+    ///
+    /// Each PATH is then one from `veritar list --objects`. Only you can read the files. A tag must be the only PATH.
+    /// The target then becomes an OCI layout of its image, which skopeo and `docker load` accept.
+    #[arg(long, conflicts_with_all = ["salvage", "increments"])]
+    objects: bool,
+    #[command(flatten)]
+    metadata: MetadataArgs,
     /// Extract only matching members (repeatable)
     ///
     /// Patterns are written as for `veritar find`. A pattern that matches a directory selects everything below it.
@@ -254,7 +265,17 @@ pub(crate) fn run(args: &ExtractArgs, typed: &[OsString]) -> Result<Exit, CliErr
     let mut options = args.options()?;
     let records = GivenRecords::new(args.digest.as_deref(), &args.checksums)?.for_archive(&args.archive);
     let secrets = Secrets::gather(&args.reading.keys, files.has_standard_input())?;
-    let mut secrets = if args.increments.is_empty() { secrets.for_one_archive() } else { secrets };
+    let is_one_archive = args.increments.is_empty() && args.metadata.path().is_none();
+    let mut secrets = if is_one_archive { secrets.for_one_archive() } else { secrets };
+    if args.objects {
+        let ExtractOptions { paths, severities, read, .. } = &options;
+        let only: Vec<Vec<u8>> = args.only.iter().map(|pattern| pattern.clone().into_bytes()).collect();
+        let patterns = if paths.is_empty() { &only } else { paths };
+        match objects::query_to_fetch(patterns, args.metadata.path(), severities, read, &mut secrets)? {
+            Ok(query) => options.objects = Some(query),
+            Err(exit) => return Ok(exit),
+        }
+    }
     options.charset = args.names.resolve(|| files.open(&options.read), &options.inside, &options.read, &mut secrets)?;
     charset::report_guess(options.charset, &args.archive.name());
     let expected = given_records::listings(&args.listing)?;
@@ -286,7 +307,7 @@ pub(crate) fn run(args: &ExtractArgs, typed: &[OsString]) -> Result<Exit, CliErr
 
     let mut result = extract(&options, &mut secrets);
     // In a chain, a name that is unique in one archive need not be so in all.
-    while args.increments.is_empty() && result.as_ref().is_ok_and(Finished::lacks_only_members) {
+    while args.increments.is_empty() && !args.objects && result.as_ref().is_ok_and(Finished::lacks_only_members) {
         let names = MemberNames { inside: options.inside.clone(), paths: options.paths.clone() };
         let Some(MemberNames { inside, paths }) = names.resolved(&files, &options.read, &mut secrets)? else { break };
         if inside != options.inside {

@@ -58,6 +58,7 @@ impl Finished {
                     "{error}; give a new or empty directory with --to, as in `{other_command}`"
                 )));
             }
+            ExtractError::Selection(message) => return Err(CliError::Usage(message)),
             ExtractError::Read(error) => match CliError::from(error) {
                 usage @ CliError::Usage(_) => return Err(usage),
                 other => (other.exit(), other.message()),

@@ -4,8 +4,8 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use jiff::Timestamp;
 use veritar_audit::in_series;
-use veritar_core::{ArchiveCondition, Entry, Place, inner_archive_splits};
-use veritar_history::{Grouping, SharedDirectory, TopDirectory};
+use veritar_core::{ArchiveCondition, ClusterStore, Entry, Place, inner_archive_splits};
+use veritar_history::{Grouping, SharedDirectory, TopDirectory, UcpDirectory};
 use veritar_io::ArchivePath;
 use veritar_report::FoundMember;
 use veritar_verify::{Hit, has_archive_suffix};
@@ -40,10 +40,15 @@ pub(super) struct Succession {
     stable_paths: BTreeMap<Vec<u8>, Vec<u8>>,
     /// The paths that are in inner archives.
     inner_paths: BTreeSet<Vec<u8>>,
+    /// Whether the members are objects of a cluster, in whose names a date tells one from another.
+    are_objects: bool,
 }
 
 impl Succession {
     fn add_stable_paths(&mut self, series: &[&SearchedArchive]) {
+        if self.are_objects {
+            return;
+        }
         let top =
             TopDirectory::of_series(&Vec::from_iter(series.iter().filter_map(|archive| archive.shared_directory())));
         for (hit, _) in series.iter().flat_map(|archive| &archive.found.members) {
@@ -52,7 +57,9 @@ impl Succession {
             if hit.is_nested || inner_archive_splits(&hit.member.path).any(is_archive) {
                 self.inner_paths.insert(hit.member.path.to_vec());
             }
-            let stable = top.stable_path(hit.undated_path.as_deref().unwrap_or(&hit.member.path));
+            let path = hit.undated_path.as_deref().unwrap_or(&hit.member.path);
+            let without_time = UcpDirectory::default().stable_path(path);
+            let stable = top.stable_path(without_time.as_deref().unwrap_or(path));
             if *stable != *hit.member.path {
                 self.stable_paths.entry(hit.member.path.to_vec()).or_insert_with(|| stable.into_owned());
             }
@@ -101,7 +108,7 @@ impl Successor {
 }
 
 /// Sorts the archives from the oldest to the newest.
-pub(super) fn put_in_order(archives: &mut [SearchedArchive], grouping: &Grouping) -> Succession {
+pub(super) fn put_in_order(archives: &mut [SearchedArchive], grouping: &Grouping, are_objects: bool) -> Succession {
     // An archive that was named twice is grouped once, so that it does not follow itself.
     let by_path: BTreeMap<&ArchivePath, &SearchedArchive> =
         archives.iter().map(|archive| (&archive.path, archive)).collect();
@@ -109,7 +116,7 @@ pub(super) fn put_in_order(archives: &mut [SearchedArchive], grouping: &Grouping
     let newest_member = |path: &ArchivePath| Timestamp::from_second(by_path.get(path)?.found.newest?).ok();
 
     let mut ages = BTreeMap::new();
-    let mut succession = Succession::default();
+    let mut succession = Succession { are_objects, ..Succession::default() };
     for series in in_series(&paths, grouping, |index| newest_member(paths.get(index)?)) {
         succession
             .add_stable_paths(&Vec::from_iter(series.iter().filter_map(|member| by_path.get(member.archive).copied())));
@@ -154,10 +161,12 @@ fn sorted_members(archives: Vec<SearchedArchive>, succession: &Succession) -> Ve
         for (Hit { member, line, .. }, decoded) in found.members {
             let lacks_digest = (found.is_listing || line.is_some()) && !member.is_comparable();
             let archive = archive.clone();
+            let hides_digest = succession.are_objects && !ClusterStore::has_public_digest(&member.path);
             members.push(FoundMember {
+                hides_digest,
                 archive,
                 member,
-                line,
+                line: line.filter(|_| !succession.are_objects),
                 decoded,
                 lacks_digest,
                 is_first: false,

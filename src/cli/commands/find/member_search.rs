@@ -14,14 +14,16 @@ use veritar_history::SharedDirectory;
 use veritar_io::ArchivePath;
 use veritar_report::DecodedNames;
 use veritar_verify::{
-    Archive, ComparedMember, DeepSearch, Digests, Error, Hit, ListedArchive, MemberDigester, MemberTally, NameFilter,
-    Progress, Query, ReadOptions, Reliance, StoredList, StoredMember, WithUnchanged, has_archive_suffix,
+    Archive, ComparedMember, DeepResults, DeepSearch, Digests, Error, Hit, ListedArchive, MemberDigester, MemberTally,
+    NameFilter, ObjectQuery, Progress, Query, ReadOptions, Reliance, StoredList, StoredMember, WithUnchanged,
+    has_archive_suffix,
 };
 
 use super::suggestion::{Suggestion, WiderPatterns};
 use crate::cli::args::CharsetArgs;
 use crate::cli::read::inspect::{self, Unreported};
 use crate::cli::read::member_source::{MemberSource, SavedListing, SourceKind};
+use crate::cli::read::objects;
 use crate::cli::read::stored::Stored;
 use crate::cli::terminal::exit::CliError;
 use crate::cli::terminal::output;
@@ -35,6 +37,8 @@ const ARCHIVE_BYTES: u64 = 1024;
 /// The pattern to look for, and the options for reading the archives.
 pub(super) struct MemberSearch {
     pub(super) query: Arc<Query>,
+    /// Present if the objects of a cluster are searched in place of the members.
+    pub(super) objects: Option<ObjectQuery>,
     pub(super) name_filter: Option<NameFilter>,
     pub(super) wider_patterns: WiderPatterns,
     pub(super) names: CharsetArgs,
@@ -45,7 +49,7 @@ pub(super) struct MemberSearch {
 }
 
 /// A member, and its names decoded with the character set of `--charset`.
-type MatchedMember = (ComparedMember<'static>, Option<Box<DecodedNames>>);
+pub(super) type MatchedMember = (ComparedMember<'static>, Option<Box<DecodedNames>>);
 
 /// The matching members of one archive or listing.
 #[derive(Default)]
@@ -63,6 +67,10 @@ pub(super) struct ArchiveMembers {
     pub(super) has_read_inner_archives: bool,
     /// The number of inner archives and compressed members that were not opened.
     pub(super) unopened: u64,
+    /// An inner archive that may have objects, if the archive itself has none.
+    pub(super) unopened_archive: Option<String>,
+    /// Whether the text in the log of a Swarm was searched, which finds nothing.
+    pub(super) has_raft_log: bool,
     /// The number of documents whose text could not be searched.
     pub(super) unsearchable: u64,
     /// The matching members that a later copy without a match replaces.
@@ -117,6 +125,9 @@ impl MemberSearch {
                 open_again()
             } else {
                 let source = MemberSource::open(path)?;
+                if self.objects.is_some() {
+                    objects::require_archive(path, source.kind)?;
+                }
                 if source.kind == SourceKind::Listing {
                     source.warn_if_signature_is_required(&options);
                     if !self.inside.is_empty() {
@@ -127,7 +138,9 @@ impl MemberSearch {
                 source.into_archive()
             };
             let archive = archive.listed_in(entry.as_ref().map(CatalogEntry::target));
-            if self.query.is_deep() || (self.query.digest.is_some() && !path.can_be_read_again()) {
+            if let Some(query) = &self.objects {
+                self.in_objects(archive, query, &options)?
+            } else if self.query.is_deep() || (self.query.digest.is_some() && !path.can_be_read_again()) {
                 self.in_depth(archive, charset()?, &options)?
             } else {
                 self.in_archive(archive, charset()?, &options)?
@@ -137,7 +150,7 @@ impl MemberSearch {
         // Only a search of the content learns the size of a member whose header has none.
         let lacks_size = found.members.iter().any(|(hit, _)| known_size(hit.member.size).is_none());
         let (reading, found) = match self.query.digest {
-            Some(_) if lacks_size && path.can_be_read_again() => {
+            Some(_) if lacks_size && self.objects.is_none() && path.can_be_read_again() => {
                 self.in_depth(open_again(), found.charset, &options)?
             }
             _ => (reading, found),
@@ -213,23 +226,27 @@ impl MemberSearch {
             WithUnchanged::new(DeepSearch::new(Arc::clone(&self.query), charset, options, secrets), &add_unchanged)
         };
         let finish = |search: WithUnchanged<'_, DeepSearch>| {
-            let (results, found) = (search.sink.finish(), &mut *found.borrow_mut());
-            found.charge(results.bytes, options.limits.compared_bytes);
-            (found.newest, found.unopened, found.shared) = (results.newest, results.unopened, results.shared);
-            (found.unsearchable, found.replaced) = (results.unsearchable, results.replaced);
-            let has_doubt = results.gaps.has_doubt || results.has_inner_increment;
-            found.gaps = results.gaps.into_messages();
-            found.has_read_inner_archives = self.query.opens_inner_archives() && found.gaps.is_empty() && !has_doubt;
-            for hit in results.hits {
-                let decoded = charset
-                    .and_then(|charset| DecodedNames::of(&Entry::new(&hit.member.path, hit.member.kind), charset));
-                found.members.push((hit, decoded.map(Box::new)));
-            }
+            self.add_deep_results(search.sink.finish(), &mut found.borrow_mut());
             Ok(())
         };
         let reading =
             inspect::read(archive, self.reliance(), &self.inside, options, &mut &self.secrets, new_sink, finish)?;
         Ok((reading, found.into_inner()))
+    }
+
+    pub(super) fn add_deep_results(&self, results: DeepResults, found: &mut ArchiveMembers) {
+        found.charge(results.bytes, self.options.limits.compared_bytes);
+        (found.newest, found.unopened, found.shared) = (results.newest, results.unopened, results.shared);
+        (found.unsearchable, found.replaced) = (results.unsearchable, results.replaced);
+        found.has_raft_log = results.has_raft_log;
+        let has_doubt = results.gaps.has_doubt || results.has_inner_increment;
+        found.gaps = results.gaps.into_messages();
+        found.has_read_inner_archives = self.query.opens_inner_archives() && found.gaps.is_empty() && !has_doubt;
+        for hit in results.hits {
+            let entry = Entry::new(&hit.member.path, hit.member.kind);
+            let decoded = found.charset.and_then(|charset| DecodedNames::of(&entry, charset));
+            found.members.push((hit, decoded.map(Box::new)));
+        }
     }
 
     fn in_listing(
@@ -295,7 +312,7 @@ impl MemberSearch {
             .collect())
     }
 
-    fn no_members(&self, charset: Option<Charset>) -> ArchiveMembers {
+    pub(super) fn no_members(&self, charset: Option<Charset>) -> ArchiveMembers {
         // A path that is not found may only have other content, or another time.
         let may_have_others = self.query.needs_content() || self.query.bounds.is_set();
         ArchiveMembers { charset, may_have_others, ..ArchiveMembers::default() }
@@ -315,7 +332,7 @@ impl MemberSearch {
     }
 
     /// Returns the member if its header matches. Other members only contribute to the suggestion.
-    fn select(&self, entry: &Entry<'_>, found: &mut ArchiveMembers) -> Option<MatchedMember> {
+    pub(super) fn select(&self, entry: &Entry<'_>, found: &mut ArchiveMembers) -> Option<MatchedMember> {
         if !self.query.bounds.admit(entry) {
             return None;
         }
@@ -357,7 +374,7 @@ impl MemberSearch {
     }
 
     /// Adds a member whose header matches, unless it has another digest or needs too much memory.
-    fn add(&self, (member, names): MatchedMember, digests: Option<Digests>, found: &mut ArchiveMembers) {
+    pub(super) fn add(&self, (member, names): MatchedMember, digests: Option<Digests>, found: &mut ArchiveMembers) {
         let mut member = ComparedMember { sha256: digests.and_then(|digests| digests.sha256), ..member };
         let has_digest = self.query.digest.is_some();
         if has_digest && member.kind == EntryKind::Hardlink {

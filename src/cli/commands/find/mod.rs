@@ -4,6 +4,7 @@ mod bounds;
 mod digests;
 mod history;
 mod member_search;
+mod objects;
 mod suggestion;
 
 use std::ffi::OsString;
@@ -20,7 +21,8 @@ use veritar_core::{ArchiveCondition, SharedSecrets, counted_as, escaped_message,
 use veritar_io::ArchivePath;
 use veritar_report::{FoundMember, TextWriter as _, listed_name, write_found, write_found_document, write_found_lines};
 use veritar_verify::{
-    FoundArchives, MemberBounds, NameFilter, NamePattern, Progress, Query, SeverityOverrides, has_archive_suffix,
+    FoundArchives, MemberBounds, NameFilter, NamePattern, ObjectQuery, ObjectUse, Progress, Query, SeverityOverrides,
+    has_archive_suffix,
 };
 
 use crate::cli::args::archive_path::path_parser;
@@ -49,6 +51,9 @@ const EXAMPLES: &str = "\
 Examples:
   # Show which backups contain a file, and when it changed
   veritar find app.yml /srv/backups
+
+  # Show when a secret of a Swarm was deleted
+  veritar find --objects swarm/secrets/api_key /srv/backups
 
   # Search for a part of a name
   veritar find --ignore-case '*contract*' /srv/backups
@@ -102,6 +107,12 @@ pub(crate) struct FindArgs {
     /// file are searched as they are stored, without their format.
     #[arg(long)]
     nested: bool,
+    /// Search the objects of a cluster instead of the files
+    ///
+    /// They have paths such as `swarm/secrets/NAME`, `etcd/KEY` and `registry/REPOSITORY:TAG`. Any of them may hold a
+    /// password, so veritar shows no matching line, and only the digests of tags.
+    #[arg(long, conflicts_with_all = ["nested", "salvage"])]
+    objects: bool,
     /// Continue searching after damage
     #[arg(long)]
     salvage: bool,
@@ -188,7 +199,10 @@ pub(crate) fn run(args: &mut FindArgs) -> Result<Exit, CliError> {
     let is_missing = |path: &ArchivePath| !path.exists() && !path.is_standard_input();
     args.names.check(paths.iter().all(|path| path.can_be_read_again() || is_missing(path)))?;
 
-    let can_use_results = !query.is_deep() && !args.salvage;
+    let can_use_results = !query.is_deep() && !args.salvage && !args.objects;
+    let purpose = if query.is_deep() { ObjectUse::Search } else { ObjectUse::List };
+    // An archive without the store simply has no such object.
+    let objects = ObjectQuery { needs_store: false, ..ObjectQuery::new(&[args.pattern.as_encoded_bytes()], purpose) };
     let stored = if can_use_results { Stored::open(&args.stored, &args.reading, &options)? } else { Stored::default() };
     let stored = Arc::new(stored);
     let threads = options.threads;
@@ -196,6 +210,7 @@ pub(crate) fn run(args: &mut FindArgs) -> Result<Exit, CliError> {
     let wider_patterns = WiderPatterns::new(&args.pattern.to_string_lossy(), args.ignore_case);
     let search = MemberSearch {
         query,
+        objects: args.objects.then_some(objects),
         name_filter: NameFilter::of_pattern(args.pattern.as_encoded_bytes()),
         wider_patterns,
         names: args.names,
@@ -256,7 +271,7 @@ pub(crate) fn run(args: &mut FindArgs) -> Result<Exit, CliError> {
     let count = searched.len() + unread;
     let has_archives = searched.iter().any(|archive| !archive.found.is_listing && archive.path.can_be_read_again());
     let suggestion = searched.iter_mut().filter_map(|archive| archive.found.suggestion.take()).min();
-    let succession = put_in_order(&mut searched, &args.search.groups.grouping());
+    let succession = put_in_order(&mut searched, &args.search.groups.grouping(), args.objects);
     let command = command_for_newest(args, &searched);
     not_searched.extend(gaps_in(&searched, args));
     if searched.iter().any(|archive| !archive.found.gaps.is_empty()) {
@@ -282,6 +297,7 @@ pub(crate) fn run(args: &mut FindArgs) -> Result<Exit, CliError> {
     if found.is_empty()
         && !args.digest.is_empty()
         && !args.nested
+        && !args.objects
         && not_searched.is_empty()
         && !args.reading.effort.quiet
     {
@@ -301,6 +317,9 @@ fn gaps_in(searched: &[SearchedArchive], args: &FindArgs) -> Vec<String> {
     let mut gaps = Vec::new();
     for SearchedArchive { path, found } in searched {
         gaps.extend(found.gaps.iter().map(|gap| format!("in {path}, {gap}")));
+        if let Some(inner) = &found.unopened_archive {
+            gaps.push(format!("the inner archives of {path}, such as {inner}; open one with --inside"));
+        }
         if found.may_lack_successors {
             gaps.push(format!("any archives after {path}, because the listing lacks its last line"));
         }
@@ -311,6 +330,7 @@ fn gaps_in(searched: &[SearchedArchive], args: &FindArgs) -> Vec<String> {
             ArchiveCondition::Unchecked => {
                 gaps.push(format!("what could not be read of {path}; the error above says why"))
             }
+            ArchiveCondition::Damaged if args.objects => gaps.push(format!("the objects in {path}, which is damaged")),
             ArchiveCondition::Damaged if !args.salvage => {
                 gaps.push(format!("what is damaged or lost in {path}; after damage, try --salvage"))
             }
@@ -320,6 +340,10 @@ fn gaps_in(searched: &[SearchedArchive], args: &FindArgs) -> Vec<String> {
     let unopened: u64 = searched.iter().map(|archive| archive.found.unopened).sum();
     if unopened > 0 {
         gaps.push(format!("the inside of {}; add --nested", counted_as(unopened, "packed member", "packed members")));
+    }
+    let raft_logs = searched.iter().filter(|archive| archive.found.has_raft_log).count();
+    if raft_logs > 0 && args.content.is_some() {
+        gaps.push(format!("the encrypted Raft log of {}; add --objects", counted_as(raft_logs, "Swarm", "Swarms")));
     }
     let unsearchable: u64 = searched.iter().map(|archive| archive.found.unsearchable).sum();
     if unsearchable > 0 {
@@ -374,7 +398,7 @@ fn archives(
     }
     let mut listings = Vec::new();
     for directory in &found.empty_directories {
-        let listings_here = listings_in(directory, &found.other_files);
+        let listings_here = if args.objects { Vec::new() } else { listings_in(directory, &found.other_files) };
         if listings_here.is_empty() {
             output::print_error(&format!("no archive in {directory}; check that it is the right directory"));
             *exit = exit.worse(Exit::Inconclusive);
@@ -424,7 +448,9 @@ fn command_for_newest(args: &FindArgs, searched: &[SearchedArchive]) -> Option<S
             .filter(|(hit, _)| !archive.found.replaced.contains(&*hit.member.path))
             .map(|(hit, _)| &hit.member);
         let newest = files.max_by_key(|member| member.mtime.seconds)?;
-        Some(args.reading.command("cat", &archive.path).operand(listed_name(&newest.path)).to_string())
+        let command = args.reading.command("cat", &archive.path);
+        let command = if args.objects { command.flag("--objects") } else { command };
+        Some(command.operand(listed_name(&newest.path)).to_string())
     })
 }
 

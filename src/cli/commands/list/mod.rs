@@ -23,7 +23,7 @@ use veritar_report::{FileLocator, Listed, Lister, ListingColumns, ListingError, 
 use veritar_rule::ExtractionCheck;
 use veritar_verify::{
     ArchiveReader, FoundArchives, HashAlgorithms, InnerListing, LegacyAlgorithms, LegacyMemberHasher, MemberQueue,
-    ReadOptions, Reliance, assess_members,
+    ObjectQuery, ObjectUse, ReadOptions, Reliance, assess_members,
 };
 
 use crate::cli::args::archive_path::path_parser;
@@ -33,9 +33,9 @@ use crate::cli::args::typed_options::TypedOptions;
 use crate::cli::args::values::listed_hashes;
 use crate::cli::args::{AcceptArgs, CharsetArgs, ReadArgs, given_records, options};
 use crate::cli::read::archive_files::{ArchiveFiles, FileDigests};
-use crate::cli::read::charset;
 use crate::cli::read::inspect::{self, ArchiveCount, Inspected, Unreported, inspect};
 use crate::cli::read::stored::Stored;
+use crate::cli::read::{charset, objects};
 use crate::cli::terminal::exit::{CliError, Exit};
 use crate::cli::terminal::output;
 use marks::MarkedLines;
@@ -51,6 +51,9 @@ Examples:
 
   # List one directory and everything below it
   veritar list backup.tar.gz --only app/config
+
+  # List the services, secrets and configs in the backup of a Swarm
+  veritar list --objects swarm.tgz
 
   # List all archives in a directory for a spreadsheet
   veritar list /backups --format csv > members.csv
@@ -81,6 +84,12 @@ pub(crate) struct List {
     /// Their paths have the form `inner.tar!file`. If an inner archive cannot be read, the exit code is 3.
     #[arg(long, conflicts_with_all = ["anomalies", "layers", "frames", "file_offsets"])]
     nested: bool,
+    /// List the objects of a cluster instead of the files
+    ///
+    /// These are the services, secrets, configs, networks and nodes of a Swarm, the keys of an etcd snapshot, and the
+    /// tags of a registry. Only tags have a digest, because any other object may be a password.
+    #[arg(long, conflicts_with_all = ["nested", "salvage", "anomalies", "layers", "frames", "file_offsets"])]
+    objects: bool,
     #[command(flatten)]
     pub(crate) volumes: VolumeArgs,
     /// Format of the listing
@@ -148,7 +157,7 @@ pub(crate) struct List {
 
 impl List {
     fn opens_inner_archives(&self) -> Result<bool, CliError> {
-        Ok(self.nested || (self.selection()?.names_inner_archive() && !self.file_offsets))
+        Ok(self.nested || (self.selection()?.names_inner_archive() && !self.file_offsets && !self.objects))
     }
 
     fn selection(&self) -> Result<ListingSelection, CliError> {
@@ -237,7 +246,8 @@ fn columns(args: &List, digests: ListedDigests, count: ArchiveCount) -> ListingC
 fn open_results(args: &List, digests: ListedDigests) -> Result<Stored, CliError> {
     let ListedDigests { members: (hashes, legacy), files: (file_hashes, file_legacy) } = digests;
     let needs_other_digests = hashes.blake3 || legacy.any() || file_hashes.any() || file_legacy.any();
-    if needs_other_digests || args.salvage || args.anomalies || args.file_offsets || args.opens_inner_archives()? {
+    let needs_archive = args.salvage || args.objects || args.anomalies;
+    if needs_other_digests || needs_archive || args.file_offsets || args.opens_inner_archives()? {
         return Ok(Stored::default());
     }
     Stored::open(&args.stored, &args.reading, &options::read_options(&args.reading, "none", "none")?)
@@ -338,7 +348,7 @@ fn list_members(
                 Err(error) => lister.error = Some(io::Error::other(error)),
             }
         }
-        if legacy.any() {
+        if legacy.any() && !args.objects {
             lister.legacy = Some(LegacyMemberHasher::new(legacy));
         }
         if wants_charset_hint(args, format) {
@@ -361,6 +371,15 @@ fn list_members(
         let replayed = list.replay(None, &mut |member| lister.add_stored(member, hashes.sha256))?;
         let listed = finish(lister)?;
         Unreported::from(replayed.try_map(|_| Ok::<_, CliError>(listed))?)
+    } else if args.objects {
+        let patterns: Vec<&[u8]> = args.only.iter().map(|pattern| pattern.as_encoded_bytes()).collect();
+        let query = ObjectQuery::new(&patterns, ObjectUse::List);
+        let _bar = inspect::progress_bar(&archive, &args.reading, &options);
+        objects::read(archive, &query, &options::inside(&args.reading), &options, secrets)?.try_map(|objects| {
+            let mut lister = new_lister(None);
+            let _ = objects.iter().try_for_each(|object| lister.add_stored(&object.listed(), hashes.sha256));
+            finish(lister)
+        })?
     } else {
         let reliance = if hashes.any() || legacy.any() { Reliance::Content } else { Reliance::Names };
         inspect(archive, reliance, &args.reading, &options, secrets, |reader| new_lister(Some(reader)), finish)?
@@ -402,7 +421,7 @@ fn list_members(
     let is_damage = |finding: &Finding| {
         finding.severity == Severity::Error && finding.kind() == FindingKind::Damaged && is_salvageable(finding.code)
     };
-    if !args.salvage && !args.anomalies && findings.iter().any(is_damage) {
+    if !args.salvage && !args.anomalies && !args.objects && findings.iter().any(is_damage) {
         output::print_note("--salvage also lists what can be recovered after damage");
     }
     if has_problems && count == ArchiveCount::One {
@@ -537,6 +556,9 @@ fn check_format(args: &List) -> Result<(), CliError> {
             "the formats mtree and sha256sum need the raw names, which the extracted files have; omit --charset"
         }
         ListFormat::Names if args.archive_hash.is_some() => "--format names cannot show digests; omit --archive-hash",
+        ListFormat::Sha256sum if args.objects => {
+            "--format sha256sum needs digests, which --objects shows only for tags"
+        }
         ListFormat::Sha256sum if typed.is_some() && !has_hash("sha256") => {
             "--format sha256sum requires SHA-256; omit --hash, or add sha256 to it"
         }

@@ -11,7 +11,7 @@ mod table;
 use std::cmp::Ordering;
 use std::collections::HashSet;
 
-use veritar_core::{ArchiveCondition, EntryKind, Place, inner_archive_splits, normalized, to_u64};
+use veritar_core::{ArchiveCondition, ClusterStore, EntryKind, Place, inner_archive_splits, normalized, to_u64};
 
 pub(crate) use table::MemberTable;
 
@@ -34,6 +34,7 @@ pub struct MemberComparison {
     opened_by_new: HashSet<Vec<u8>>,
     ignored: Vec<Property>,
     max_bytes: u64,
+    are_objects: bool,
 }
 
 /// What the other side says about a member that it has not passed in.
@@ -66,6 +67,13 @@ impl MemberComparison {
     /// Creates a comparison that ignores the given properties and uses at most `max_bytes` of memory.
     pub fn new(ignored: Vec<Property>, max_bytes: u64) -> Self {
         Self { ignored, max_bytes, ..Self::default() }
+    }
+
+    /// Says that the members are objects of a cluster. Two of those with the same content are still different objects,
+    /// and the differences show only the digests that are [public](ClusterStore::has_public_digest).
+    #[must_use]
+    pub fn of_objects(self) -> Self {
+        Self { are_objects: true, ..self }
     }
 
     /// Takes the next member of the old side.
@@ -213,10 +221,15 @@ impl MemberComparison {
             }
         }
         counts.unknown = to_u64(unknown.len());
-        self.pair_moved_files(removed, added, &mut pairs);
+        if self.are_objects {
+            pairs.extend(removed.into_iter().map(|old| Pair { old: Some(old), new: None }));
+            pairs.extend(added.into_iter().map(|new| Pair { old: None, new: Some(new) }));
+        } else {
+            self.pair_moved_files(removed, added, &mut pairs);
+        }
 
-        let mut differences =
-            Differences { old: self.old, new: self.new, ignored: self.ignored, pairs, unknown, counts };
+        let Self { old, new, ignored, are_objects, .. } = self;
+        let mut differences = Differences { old, new, ignored, are_objects, pairs, unknown, counts };
         differences.retain_and_count(filter);
         differences
     }
@@ -326,6 +339,7 @@ pub struct Differences {
     old: MemberTable,
     new: MemberTable,
     ignored: Vec<Property>,
+    are_objects: bool,
     /// The members that differ, sorted by path.
     pairs: Vec<Pair>,
     /// The members that may or may not be on the other side, sorted by path.
@@ -363,11 +377,16 @@ impl Differences {
     }
 
     fn difference(&self, Pair { old, new }: Pair) -> Option<Difference<'_>> {
-        let old = old.and_then(|index| self.old.get(index));
-        let new = new.and_then(|index| self.new.get(index));
+        let mut old = old.and_then(|index| self.old.get(index));
+        let mut new = new.and_then(|index| self.new.get(index));
+        let properties = old.as_ref().zip(new.as_ref()).map(|(old, new)| old.differences(new, &self.ignored));
+        for member in old.iter_mut().chain(&mut new) {
+            member.sha256.take_if(|_| self.are_objects && !ClusterStore::has_public_digest(&member.path));
+        }
+
         Some(match (old, new) {
             (Some(old), Some(new)) => {
-                let properties = old.differences(&new, &self.ignored);
+                let properties = properties.unwrap_or_default();
                 let is_moved = old.path != new.path;
                 if is_moved {
                     Difference::Moved(old, new, properties)
