@@ -176,6 +176,7 @@ const RESTRICTED: &[(&str, &[&str])] = &[
     (
         "Serialize",
         &[
+            "probe/raft/object_content.rs",
             "verify/search/kind.rs",
             "verify/search/known_kinds.rs",
             "core/code.rs",

@@ -58,7 +58,7 @@ fn run_probe(name: &str, content: &[u8], mut size: impl FnMut() -> usize) -> Pro
 }
 
 /// Depending on the last byte: the input, the input with valid meta pages, or the same with pages of 512 bytes.
-fn content(data: &[u8]) -> Vec<u8> {
+pub(crate) fn content(data: &[u8]) -> Vec<u8> {
     let Some((mode, data)) = data.split_last() else { return Vec::new() };
     let mut content = data.to_vec();
     let page_size = match mode % 3 {

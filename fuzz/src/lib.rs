@@ -13,6 +13,7 @@ mod gzip;
 mod listings;
 mod member_lists;
 mod nested;
+mod objects;
 mod openpgp;
 mod openpgp_messages;
 mod openpgp_salvage;
@@ -70,6 +71,9 @@ pub const TARGETS: &[Target] = &[
     Target::new("probe_catalog", probe_catalog::probe_catalog, probe_catalog::seeds),
     Target::new("listings", listings::listings, listings::seeds),
     Target::new("member_lists", member_lists::member_lists, member_lists::seeds),
+    Target::new("etcd_keys", objects::etcd_keys, bbolt::seeds),
+    Target::new("swarm_objects", objects::swarm_objects, objects::swarm_seeds),
+    Target::new("cluster_objects", objects::cluster_objects, objects::archive_seeds),
     Target::new("search", search::search, search::seeds),
     Target::new("documents", documents::documents, documents::seeds),
     Target::new("texts", texts::texts, texts::seeds),

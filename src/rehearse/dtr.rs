@@ -158,6 +158,6 @@ mod tests {
         let link = directory.path().join("repositories/team/web/_manifests/tags/_old/current/link");
         assert_eq!(std::fs::read_to_string(link).unwrap(), digest);
         assert!(add_tag("..").is_none());
-        assert!(storage.split_manifest_key(&format!("team/_layers@{digest}")).is_none());
+        assert!(storage.locate_manifest(&format!("team/_layers@{digest}")).is_none());
     }
 }

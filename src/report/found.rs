@@ -3,7 +3,7 @@
 use std::collections::BTreeSet;
 use std::io::{self, Write};
 
-use veritar_core::{EntryKind, base_name, counted, hex};
+use veritar_core::{EntryKind, base_name, counted, hex, known_size};
 use veritar_verify::{ComparedMember, MatchingLine, Property};
 
 use crate::json;
@@ -79,7 +79,8 @@ impl MemberChange {
             EntryKind::Hardlink if old.path != new.path => base_name(&old.target) != base_name(&new.target),
             _ => old.target != new.target,
         };
-        if old.kind != new.kind || old.size != new.size || has_other_target {
+        let has_other_size = known_size(old.size).zip(known_size(new.size)).is_some_and(|(old, new)| old != new);
+        if old.kind != new.kind || has_other_size || has_other_target {
             return Self::Changed;
         }
         if previous.lacks_digest || now.lacks_digest || (new.size > 0 && !(old.is_comparable() && new.is_comparable()))
@@ -207,7 +208,7 @@ fn write_version(
         // The columns stay empty, so that the versions that did change stand out.
         (String::new(), String::new(), String::new())
     } else if member.kind == EntryKind::File {
-        (format_minute(member.mtime), member.size.to_string(), short_digest(found, layout.digits))
+        (format_minute(member.mtime), size_text(member), short_digest(found, layout.digits))
     } else {
         (format_minute(member.mtime), member.kind.as_str().to_owned(), link_target(found))
     };
@@ -230,7 +231,7 @@ impl<'a> TableLayout<'a> {
     /// Returns a narrow layout for a terminal with `width` columns.
     fn fitted(found: &'a [FoundMember], width: usize) -> Self {
         let size_width = |found: &FoundMember| match found.member.kind {
-            EntryKind::File => found.member.size.to_string().len(),
+            EntryKind::File => size_text(&found.member).len(),
             kind => kind.as_str().len(),
         };
         let size_width = found.iter().map(size_width).fold("SIZE".len(), usize::max);
@@ -274,6 +275,10 @@ impl<'a> TableLayout<'a> {
         let Self { size_width, content_width, .. } = *self;
         format!("  {change:<7}  {time:<16}  {size_or_kind:>size_width$}  {content:<content_width$}  ")
     }
+}
+
+fn size_text(member: &ComparedMember<'_>) -> String {
+    known_size(member.size).map_or_else(|| "?".to_owned(), |size| size.to_string())
 }
 
 fn short_digest(found: &FoundMember, length: usize) -> String {

@@ -3,6 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use veritar_core::{ClusterStore, StoreProblem, code, counted};
+use veritar_probe::SwarmObjectKind;
 
 use crate::evaluator::RuleEvaluator;
 use crate::kind::{Rule, RuleKind};
@@ -28,12 +29,27 @@ impl ObjectRule {
 pub(crate) fn stores_of(pattern: &Pattern) -> Vec<ClusterStore> {
     let mut stores = Vec::new();
     for alternative in &pattern.alternatives {
-        match alternative.first() {
-            Some(Component::Literal(name)) => stores.extend(ClusterStore::of_path(name)),
+        match alternative.split_first() {
+            Some((Component::Literal(name), rest)) => {
+                stores.extend(ClusterStore::of_path(name).filter(|store| can_match_in(*store, rest)));
+            }
             _ => stores.extend(ClusterStore::ALL),
         }
     }
     stores
+}
+
+/// Whether `store` can have an object with these components after its name.
+fn can_match_in(store: ClusterStore, components: &[Component]) -> bool {
+    let is_kind = |name: &[u8]| {
+        SwarmObjectKind::ALL.into_iter().any(|kind| name.strip_suffix(b"s") == Some(kind.as_str().as_bytes()))
+    };
+    match (store, components) {
+        (_, []) => false,
+        (ClusterStore::Swarm, [Component::Literal(kind), rest @ ..]) => is_kind(kind) && !rest.is_empty(),
+        (ClusterStore::Registry, [.., Component::Literal(name)]) => name.contains(&b':'),
+        _ => true,
+    }
 }
 
 /// The number of matches by the identifiers of the rule set and the rule, and the reasons why there may be more.
@@ -110,7 +126,7 @@ impl SetFindings<'_> {
                 _ if min == 1 => (&code::RULE_MISSING, format!("the object {paths} is missing")),
                 _ => (&code::RULE_MISSING, format!("{found}, expected at least {min}")),
             };
-            let advice = "Check that the cluster had it at the time. `veritar list --objects` shows the objects.";
+            let advice = "Check that the cluster had it at the time. `veritar list` shows them with --objects.";
             let mut overrides = rule.overrides.clone();
             overrides.why.get_or_insert_with(|| "A rule says how many of these objects the cluster has.".to_owned());
             overrides.fix.get_or_insert_with(|| advice.to_owned());

@@ -92,7 +92,7 @@ mod verdict;
 mod verifier;
 
 pub use archive::Archive;
-pub use cluster_objects::{ClusterObject, ClusterObjects, ObjectQuery, ObjectUse, read_objects};
+pub use cluster_objects::{ClusterObject, ClusterObjects, ObjectQuery, ObjectUse, read_objects, store_of_file};
 pub use compare::members::{
     ComparedMember, Difference, DifferenceCounts, Differences, InvalidPattern, MemberComparison, NamePattern, Owner,
     PathFilter, Property, TooManyMembers,

@@ -28,6 +28,7 @@ mod log;
 mod many;
 mod names;
 mod needed_digests;
+mod objects;
 mod old_archives;
 mod option_laws;
 mod other_checksums;

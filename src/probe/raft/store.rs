@@ -417,9 +417,18 @@ mod tests {
     #[test]
     fn a_log_must_reach_its_last_committed_entry() {
         for (last_index, is_complete) in [(5, true), (4, false)] {
-            let (keys, objects, changes, network, ingress_networks, snapshot_index) = Default::default();
-            let store =
-                SwarmStore { keys, objects, changes, network, ingress_networks, snapshot_index, commit: 5, last_index };
+            let (keys, objects, contents, changes, network, ingress_networks, snapshot_index) = Default::default();
+            let store = SwarmStore {
+                keys,
+                objects,
+                contents,
+                changes,
+                network,
+                ingress_networks,
+                snapshot_index,
+                commit: 5,
+                last_index,
+            };
             assert_eq!(store.finish().is_ok(), is_complete);
         }
     }

@@ -14,8 +14,13 @@ pub enum RegistryFile<'a> {
         /// The name of the tag.
         tag: &'a [u8],
     },
-    /// Another link, which has the digest in its path as its content.
-    Link([u8; 32]),
+    /// Another link.
+    Link {
+        /// The digest in its path, which is also its content.
+        sha256: [u8; 32],
+        /// The repository and the tag, if the link is a part of that tag's history.
+        history_of: Option<(&'a [u8], &'a [u8])>,
+    },
     /// A blob that is stored under its digest.
     Blob([u8; 32]),
     /// A blob that DTR has stored under this ID.
@@ -30,7 +35,10 @@ impl<'a> RegistryFile<'a> {
             return match (link.kind, link.tag) {
                 (LinkKind::CurrentTag, Some(tag)) => Some(Self::Tag { repository: link.repository, tag }),
                 (LinkKind::Unknown, _) => None,
-                _ => link.digest.map(|digest| Self::Link(digest_bytes(digest))),
+                (_, tag) => {
+                    let history_of = tag.map(|tag| (link.repository, tag));
+                    Some(Self::Link { sha256: digest_bytes(link.digest?), history_of })
+                }
             };
         }
         let blob = |kind: &[u8]| BlobPath::parse(path, kind).filter(BlobPath::is_in_right_directory);

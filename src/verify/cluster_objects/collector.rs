@@ -34,13 +34,15 @@ pub(crate) struct ObjectCollector {
     /// The first inner archive, and the first one whose name suggests each store.
     first_inner_archive: Option<String>,
     suspected: Vec<(ClusterStore, String)>,
+    /// Whether any file belongs to a store, even to one that is not wanted. The inner archives are then no backups.
+    has_file_of_store: bool,
     newest_member: Option<i64>,
     /// The stores of which an incremental archive only lists a file.
     pub(crate) incomplete_stores: BTreeSet<ClusterStore>,
 }
 
 /// Returns the store that the file at the normalised `path` belongs to, as far as the path shows that.
-pub(crate) fn store_of_file(path: &[u8]) -> Option<ClusterStore> {
+pub fn store_of_file(path: &[u8]) -> Option<ClusterStore> {
     ClusterStore::ALL.into_iter().find(|store| match store {
         ClusterStore::Etcd => EtcdFiles::may_be_of_etcd(path),
         ClusterStore::Registry => RegistryFiles::may_be_of_registry(path),
@@ -83,6 +85,7 @@ impl ObjectCollector {
         is_needed |= self.registry.as_mut().is_some_and(|registry| registry.begin(path, entry));
         if self.has_stores() && entry.kind.is_file() {
             self.newest_member = self.newest_member.max(Some(entry.mtime.seconds));
+            self.has_file_of_store = self.has_file_of_store || store_of_file(path).is_some();
             self.note_inner_archive(path);
         }
         is_needed
@@ -165,7 +168,7 @@ impl ObjectCollector {
             swarm,
             problems,
             lacks_metadata,
-            inner_archive: self.first_inner_archive.take(),
+            inner_archive: self.first_inner_archive.take().filter(|_| !self.has_file_of_store),
             newest_member: self.newest_member,
         };
         for (store, path) in self.suspected.drain(..).filter(|(store, _)| self.stores.contains(store)) {

@@ -94,9 +94,14 @@ fn is_named_like_snapshot(path: &[u8]) -> bool {
     is_database || (name.starts_with(b"etcd-snapshot") && FileName::new(path).promise().is_backup())
 }
 
-fn is_in_data_directory(path: &[u8]) -> bool {
+/// Returns the data directory of etcd that has the file at `path`. Old versions of UCP call theirs `ucp-kv`.
+fn data_directory(path: &[u8]) -> Option<&[u8]> {
     let directory = parent_path(path);
-    base_name(parent_path(directory)) == b"member" && matches!(base_name(directory), b"snap" | b"wal")
+    let member = parent_path(directory);
+    if base_name(member) == b"member" && matches!(base_name(directory), b"snap" | b"wal") {
+        return Some(member);
+    }
+    path.starts_with(b"ucp-kv/").then_some(b"ucp-kv")
 }
 
 impl EtcdFiles {
@@ -110,8 +115,7 @@ impl EtcdFiles {
         if !entry.kind.is_file() {
             return false;
         }
-        if is_in_data_directory(path) {
-            let directory = escaped_short(parent_path(parent_path(path)));
+        if let Some(directory) = data_directory(path).map(escaped_short) {
             let reason = format!("{directory} is a data directory of etcd, and only a snapshot shows the keys");
             self.other_database.get_or_insert(unread(reason));
             return false;
@@ -130,7 +134,7 @@ impl EtcdFiles {
 
     /// Whether the name of a file says that it has keys of etcd.
     pub(super) fn may_be_of_etcd(path: &[u8]) -> bool {
-        is_named_like_snapshot(path) || is_in_data_directory(path)
+        is_named_like_snapshot(path) || data_directory(path).is_some()
     }
 
     pub(super) fn is_reading(&self) -> bool {

@@ -112,7 +112,7 @@ impl Image {
         let place = match RegistryFile::of(path)? {
             RegistryFile::Blob(sha256) => Blob::place_of_digest(&digest_prefix(&sha256)),
             RegistryFile::BlobById(id) => Blob::place_of_id(id),
-            RegistryFile::Tag { .. } | RegistryFile::Link(_) => return None,
+            RegistryFile::Tag { .. } | RegistryFile::Link { .. } => return None,
         };
         self.needed.remove(self.places.get(&place)?)
     }

@@ -123,11 +123,11 @@ impl ClusterObjects {
 
     fn no_store(&self, wanted: &[ClusterStore]) -> Finding {
         let names = wanted.iter().map(|store| match store {
-            ClusterStore::Etcd => "no snapshot of etcd",
-            ClusterStore::Registry => "no tags of a registry",
-            ClusterStore::Swarm => "no Raft log of a swarm",
+            ClusterStore::Etcd => "snapshot of etcd",
+            ClusterStore::Registry => "tags of a registry",
+            ClusterStore::Swarm => "Raft log of a swarm",
         });
-        let message = format!("the archive has {}", Vec::from_iter(names).join(", and "));
+        let message = format!("the archive has no {}", Vec::from_iter(names).join(", nor any "));
         let finding = Finding::new(&code::OBJECTS_NO_STORE, Location::whole(), message);
         if self.lacks_metadata {
             return finding.with_fix(
@@ -135,8 +135,13 @@ impl ClusterObjects {
                  or `extract` with --metadata.",
             );
         }
-        let advice = self.inner_archive.as_ref().map(|path| format!("To read {path} instead, add --inside."));
-        finding.with_optional_fix(advice)
+        match &self.inner_archive {
+            Some(path) => finding.with_fix(format!("To read {path} instead, add --inside.")),
+            None if wanted == [ClusterStore::Registry] => {
+                finding.with_fix("If you mean a key of Kubernetes, its path begins with `etcd/registry/`.")
+            }
+            None => finding,
+        }
     }
 
     /// Returns the names of the swarm's objects and of the repositories, by their kind in the plural.

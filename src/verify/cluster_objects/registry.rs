@@ -88,6 +88,12 @@ impl Registry {
     }
 }
 
+/// Whether the tables in the directory `rethink` give the tags. Before version 2.2, DTR keeps those in its storage.
+fn has_tags(rethink: &[u8]) -> bool {
+    let name = base_name(parent_path(rethink));
+    name != b"dtr-backup" && !name.starts_with(b"dtr-backup-v2.0.") && !name.starts_with(b"dtr-backup-v2.1.")
+}
+
 /// The member that is being read.
 enum Current {
     Link { path: Box<[u8]>, modified: Timestamp },
@@ -159,7 +165,7 @@ impl RegistryFiles {
         let (name, parent) = (base_name(path), parent_path(path));
         match (base_name(parent), name) {
             (b"v2", b"repositories") => self.links.add_root(parent),
-            (b"rethink", b"tags") => self.rows.add_root(parent),
+            (b"rethink", b"tags") if has_tags(parent) => self.rows.add_root(parent),
             _ => {}
         }
     }
@@ -173,8 +179,7 @@ impl RegistryFiles {
         match file {
             RegistryFile::Tag { repository, tag } => {
                 self.links.add_root(&RegistryFile::root(path));
-                let (path, modified) = (path::of_tag(&[repository, b":", tag].concat()), entry.mtime);
-                self.bytes += TAG_BYTES + to_u64(path.len());
+                let (path, modified) = (self.add_tag(repository, tag, entry), entry.mtime);
                 if entry.kind.is_file() {
                     return Some((Current::Link { path, modified }, ContentBuffer::with_limit(MAX_LINK_BYTES)));
                 }
@@ -182,11 +187,15 @@ impl RegistryFiles {
                 self.links.by_path.insert(path, Tag { sha256, modified });
                 return None;
             }
-            RegistryFile::Link(_) if self.links.root.is_none() => {
-                self.links.add_root(&RegistryFile::root(path));
+            RegistryFile::Link { history_of, .. } => {
+                if self.links.root.is_none() {
+                    self.links.add_root(&RegistryFile::root(path));
+                }
+                // A registry deletes a tag with its history, so this one is broken unless it has a current link too.
+                let (repository, tag) = history_of?;
+                self.add_tag(repository, tag, entry);
                 return None;
             }
-            RegistryFile::Link(_) => return None,
             RegistryFile::Blob(sha256) => {
                 let sha256 = digest_prefix(&sha256);
                 self.add_blob(Blob { sha256, place: Blob::place_of_digest(&sha256), bytes: entry.size });
@@ -198,10 +207,20 @@ impl RegistryFiles {
         may_be_manifest.then(|| (Current::Blob, ContentBuffer::with_limit(MAX_MANIFEST_BYTES)))
     }
 
+    /// Adds a tag without a digest, unless it is known already. Returns its path.
+    fn add_tag(&mut self, repository: &[u8], tag: &[u8], entry: &Entry<'_>) -> Box<[u8]> {
+        let path = path::of_tag(&[repository, b":", tag].concat());
+        if !self.links.by_path.contains_key(&path) {
+            self.bytes += TAG_BYTES + to_u64(path.len());
+            self.links.by_path.insert(path.clone(), Tag { sha256: None, modified: entry.mtime });
+        }
+        path
+    }
+
     /// Returns the digest in a link that is stored as a hard link, because a program has merged identical files.
     fn linked_digest(&self, entry: &Entry<'_>) -> Option<[u8; 32]> {
         match RegistryFile::of(&normalized(entry.link)).filter(|_| entry.kind == EntryKind::Hardlink)? {
-            RegistryFile::Link(sha256) => Some(sha256),
+            RegistryFile::Link { sha256, .. } => Some(sha256),
             RegistryFile::Tag { repository, tag } => {
                 self.links.by_path.get(&path::of_tag(&[repository, b":", tag].concat()))?.sha256
             }
@@ -210,9 +229,9 @@ impl RegistryFiles {
     }
 
     fn begin_row(&mut self, path: &[u8], entry: &Entry<'_>) -> Option<(Current, ContentBuffer)> {
-        let table = ImageTable::of_row(path)?;
-        // Before version 2.2, DTR has none of these tables, and keeps the tags in its storage.
-        self.rows.add_root(parent_path(parent_path(path)));
+        let root = parent_path(parent_path(path));
+        let table = ImageTable::of_row(path).filter(|_| has_tags(root))?;
+        self.rows.add_root(root);
         let current = Current::Row { table, name: veritar_core::clipped_path(path).to_vec() };
         let buffer = ContentBuffer::with_limit(self.limits.probe_bytes);
         (entry.kind.is_file() || table == ImageTable::Tags).then_some((current, buffer))

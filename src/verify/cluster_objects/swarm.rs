@@ -37,6 +37,7 @@ enum UnreadLog {
     TooLarge,
     TemporaryFile,
     Locked,
+    WrongKey,
     Legacy,
     Unproved(String),
     Damaged(String),
@@ -48,6 +49,7 @@ impl UnreadLog {
             Self::TooLarge => "its Raft log is too large; `veritar rehearse` counts the objects",
             Self::TemporaryFile => "a temporary file cannot be read; set TMPDIR to another disk",
             Self::Locked => "the swarm is locked; add --unlock-key-file",
+            Self::WrongKey => "no given key unlocks the swarm; repeat --unlock-key-file with the key of that time",
             Self::Legacy => "its Raft log has the format of Docker 1.12",
             Self::Unproved(fault) => &format!("its Raft log may be incomplete: {fault}"),
             Self::Damaged(fault) => {
@@ -304,7 +306,8 @@ impl SwarmFiles {
     fn store_at_snapshot(&self, root: &[u8]) -> Result<SwarmStore, UnreadLog> {
         let keys: Vec<UnlockKey> = self.unlock_keys.iter().filter_map(UnlockKey::parse).collect();
         let key_file = self.key_file(root)?;
-        let key_file = unlock_key_file(key_file.reveal(), &keys).map_err(|_| UnreadLog::Locked)?.unwrap_or(key_file);
+        let locked = if self.unlock_keys.is_empty() { UnreadLog::Locked } else { UnreadLog::WrongKey };
+        let key_file = unlock_key_file(key_file.reveal(), &keys).map_err(|_| locked)?.unwrap_or(key_file);
         let empty_store = || {
             let store = SwarmStore::new(key_file.reveal());
             let mut store = store.ok_or_else(|| UnreadLog::Damaged("its key file has no key for it".to_owned()))?;

@@ -224,7 +224,7 @@ impl<'a> Placement<'a> {
 
     /// Reports what was requested but not placed.
     pub(super) fn errors(&self) -> impl Iterator<Item = Finding> {
-        self.selection.errors().chain(self.first_incomplete_link.clone())
+        self.selection.errors(self.options.objects.is_some()).chain(self.first_incomplete_link.clone())
     }
 
     pub(super) fn chain_findings(&self) -> impl Iterator<Item = Finding> {

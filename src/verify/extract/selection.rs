@@ -2,7 +2,9 @@
 
 use std::collections::HashMap;
 
-use veritar_core::{Finding, Location, code, composed, escaped_message, escaped_short, normalized, unescaped};
+use veritar_core::{
+    ClusterStore, Finding, Location, code, composed, escaped_message, escaped_short, normalized, unescaped,
+};
 
 use crate::compare::members::PathFilter;
 use crate::query::similar_paths::SimilarPaths;
@@ -75,8 +77,8 @@ impl Selection {
     }
 
     /// Returns an error for each path that has selected nothing.
-    pub(super) fn errors(&self) -> impl Iterator<Item = Finding> {
-        self.requests.iter().filter(|request| !request.has_matched).map(|request| {
+    pub(super) fn errors(&self, are_objects: bool) -> impl Iterator<Item = Finding> {
+        self.requests.iter().filter(|request| !request.has_matched).map(move |request| {
             // The path is shown as it was typed, so its backslashes are not escaped again.
             let mut message =
                 format!("no member matches {}", escaped_message(&String::from_utf8_lossy(&request.typed)));
@@ -85,7 +87,12 @@ impl Selection {
             if !suggestions.is_empty() {
                 message = format!("{message}; did you mean {}?", suggestions.join(" or "));
             }
-            Finding::new(&code::EXTRACT_NO_MATCH, Location::whole(), message)
+            let fix = match ClusterStore::of_path(&request.typed) {
+                _ if are_objects => Some("`veritar list` shows the paths with --objects."),
+                Some(_) => Some("If this is an object of a cluster, add --objects. `veritar list` shows the paths."),
+                None => None,
+            };
+            Finding::new(&code::EXTRACT_NO_MATCH, Location::whole(), message).with_optional_fix(fix.map(str::to_owned))
         })
     }
 }

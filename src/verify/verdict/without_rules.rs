@@ -23,7 +23,7 @@ impl ReadOutcome {
     }
 
     /// Reports a missing end marker or data after it. In both cases, members may be missing.
-    fn irregular_end(&self, severities: &SeverityOverrides) -> Option<Finding> {
+    pub(crate) fn irregular_end(&self, severities: &SeverityOverrides) -> Option<Finding> {
         let facts = self.copied.clone().unwrap_or_else(|| self.facts(0, None, None));
         // Damage cannot imitate the trailer of a cpio, as zeros can the end of a tar. Old programs leave data after it.
         let is_cpio = self.findings.iter().any(|finding| *finding.code == code::CPIO_TRAILING);

@@ -9,7 +9,7 @@ use std::os::unix::ffi::OsStrExt as _;
 
 use clap::{Args as ClapArgs, ValueHint};
 use veritar_archive::SkipAllSink;
-use veritar_core::{Charset, composed, escaped, escaped_message, normalized, unescaped};
+use veritar_core::{Charset, ClusterStore, composed, escaped, escaped_message, normalized, unescaped};
 use veritar_io::ArchivePath;
 use veritar_report::listed_name;
 use veritar_verify::{
@@ -102,8 +102,11 @@ pub(crate) fn run(args: &Cat) -> Result<Exit, CliError> {
     let mut secrets = Secrets::gather(&args.reading.keys, files.has_standard_input())?;
     let mut names = MemberNames { inside: options::inside(&args.reading), paths: vec![member.to_vec()] };
     let read = if args.objects {
-        match objects::query_to_fetch(&names.paths, args.metadata.path(), &severities, &options, &mut secrets)? {
-            Ok(query) => object::write(args, member, &query, &files, &options, &mut secrets)?,
+        // The writer itself looks for the end of a path, because it knows no wildcards.
+        let prefix = if member.starts_with(b"/") { objects::missing_prefix(member) } else { "" };
+        let path = [prefix.as_bytes(), member].concat();
+        match objects::query_to_fetch(&[&path], args.metadata.path(), &severities, &options, &mut secrets)? {
+            Ok(query) => object::write(args, &path, &query, &files, &options, &mut secrets)?,
             Err(exit) => return Ok(exit),
         }
     } else {
@@ -218,6 +221,9 @@ fn report(
     output::print_error(&problem);
     if writer.matches == 0 {
         print_similar(&writer.similar, &prefix);
+        if !args.objects && ClusterStore::of_path(member).is_some() && writer.similar.is_empty() {
+            output::print_note("if this is an object of a cluster, add --objects");
+        }
     }
     if let Some(directory) = writer.directory {
         print_extraction(args, &[prefix, directory].concat());

@@ -1,6 +1,6 @@
 //! Writes one object of a cluster.
 
-use veritar_core::{base_name, escaped};
+use veritar_core::escaped;
 use veritar_verify::{ClusterObjects, ObjectQuery, ReadOptions, SimilarPaths};
 
 use super::member_writer::{MemberWriter, WantedCopy};
@@ -36,14 +36,15 @@ pub(super) fn write(
     read.walk(new_writer)?.try_map(MemberWriter::finish)
 }
 
-/// Returns the path that `typed` stands for. It can be a name that only one object has.
+/// Returns the path that `typed` stands for. It can be the end of a path, if only one object has that.
 fn path_of(typed: &[u8], objects: &ClusterObjects) -> Vec<u8> {
-    let mut with_name = objects.iter().filter(|object| base_name(object.path) == typed);
-    match (with_name.next(), with_name.next()) {
-        (Some(only), None) => {
+    let (path, end) = (comparable(typed), [b"/", typed].concat());
+    let mut with_end = objects.iter().filter(|object| object.path.ends_with(&end) || object.path == path);
+    match (with_end.next(), with_end.next()) {
+        (Some(only), None) if only.path != path => {
             output::print_note(&format!("{} is the only object with that name", escaped(only.path)));
             only.path.to_vec()
         }
-        _ => comparable(typed),
+        _ => path,
     }
 }

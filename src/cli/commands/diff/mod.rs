@@ -148,7 +148,11 @@ pub(crate) enum IgnoredProperty {
     Attributes,
 }
 
-pub(crate) fn run(args: &Diff) -> Result<Exit, CliError> {
+pub(crate) fn run(args: &mut Diff) -> Result<Exit, CliError> {
+    if args.objects {
+        objects::complete_texts(&mut args.only);
+        objects::complete_texts(&mut args.exclude);
+    }
     if args.old.is_standard_input() && args.new.is_standard_input() {
         return Err(CliError::Usage("OLD and NEW cannot both be standard input".to_owned()));
     }
@@ -524,7 +528,7 @@ impl SideReader<'_> {
             };
             list.replay_with_unchanged(None, &mut add, &add_unchanged)?.try_map(|_| Ok::<_, CliError>(()))?.into()
         } else if self.args.objects {
-            let query = ObjectQuery::new(&self.args.only, ObjectUse::List);
+            let query = ObjectQuery::new(&self.args.only, ObjectUse::List, &self.args.accepted.severities()?);
             objects::read(archive, &query, &inside, &options, &mut self.secrets)?.try_map(|objects| {
                 for object in objects.iter() {
                     let Some(value) = select(&object.entry()) else { continue };

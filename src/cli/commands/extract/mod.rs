@@ -259,7 +259,13 @@ impl ExtractArgs {
     }
 }
 
-pub(crate) fn run(args: &ExtractArgs, typed: &[OsString]) -> Result<Exit, CliError> {
+pub(crate) fn run(args: &mut ExtractArgs, typed: &[OsString]) -> Result<Exit, CliError> {
+    if args.objects && !args.are_paths_parts() {
+        objects::complete(&mut args.paths);
+        objects::complete_texts(&mut args.only);
+        objects::complete_texts(&mut args.exclude);
+    }
+    let args = &*args;
     let files = ArchiveFiles::new(&args.archive, &args.volumes)?;
     args.check(&files)?;
     let mut options = args.options()?;

@@ -16,7 +16,7 @@ use veritar_report::DecodedNames;
 use veritar_verify::{
     Archive, ComparedMember, DeepResults, DeepSearch, Digests, Error, Hit, ListedArchive, MemberDigester, MemberTally,
     NameFilter, ObjectQuery, Progress, Query, ReadOptions, Reliance, StoredList, StoredMember, WithUnchanged,
-    has_archive_suffix,
+    has_archive_suffix, store_of_file,
 };
 
 use super::suggestion::{Suggestion, WiderPatterns};
@@ -69,8 +69,10 @@ pub(super) struct ArchiveMembers {
     pub(super) unopened: u64,
     /// An inner archive that may have objects, if the archive itself has none.
     pub(super) unopened_archive: Option<String>,
-    /// Whether the text in the log of a Swarm was searched, which finds nothing.
-    pub(super) has_raft_log: bool,
+    /// Whether the files of a cluster's store were searched, which does not find its objects.
+    pub(super) has_objects: bool,
+    /// Whether the services of a Swarm were searched.
+    pub(super) has_services: bool,
     /// The number of documents whose text could not be searched.
     pub(super) unsearchable: u64,
     /// The matching members that a later copy without a match replaces.
@@ -238,7 +240,7 @@ impl MemberSearch {
         found.charge(results.bytes, self.options.limits.compared_bytes);
         (found.newest, found.unopened, found.shared) = (results.newest, results.unopened, results.shared);
         (found.unsearchable, found.replaced) = (results.unsearchable, results.replaced);
-        found.has_raft_log = results.has_raft_log;
+        found.has_objects = results.has_raft_log;
         let has_doubt = results.gaps.has_doubt || results.has_inner_increment;
         found.gaps = results.gaps.into_messages();
         found.has_read_inner_archives = self.query.opens_inner_archives() && found.gaps.is_empty() && !has_doubt;
@@ -350,6 +352,7 @@ impl MemberSearch {
         if !(matches || (found.is_listing && is_inner_match())) {
             if found.members.is_empty() && self.query.digest.is_none() {
                 self.wider_patterns.improve(&mut found.suggestion, decoded.unwrap_or(&path));
+                found.has_objects = found.has_objects || (self.objects.is_none() && store_of_file(&path).is_some());
             }
             return None;
         }

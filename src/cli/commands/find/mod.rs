@@ -184,6 +184,9 @@ impl FindArgs {
 pub(crate) fn run(args: &mut FindArgs) -> Result<Exit, CliError> {
     let bounds = args.bounds.bounds()?;
     args.take_path_from_pattern(bounds)?;
+    if args.objects {
+        crate::cli::read::objects::complete(std::slice::from_mut(&mut args.pattern));
+    }
     options::check_archives(&args.archives)?;
     let query = Arc::new(args.query(bounds)?);
     let mut options = options::read_options(&args.reading, "sha256", "none")?;
@@ -202,7 +205,8 @@ pub(crate) fn run(args: &mut FindArgs) -> Result<Exit, CliError> {
     let can_use_results = !query.is_deep() && !args.salvage && !args.objects;
     let purpose = if query.is_deep() { ObjectUse::Search } else { ObjectUse::List };
     // An archive without the store simply has no such object.
-    let objects = ObjectQuery { needs_store: false, ..ObjectQuery::new(&[args.pattern.as_encoded_bytes()], purpose) };
+    let objects = ObjectQuery::new(&[args.pattern.as_encoded_bytes()], purpose, &severities);
+    let objects = ObjectQuery { needs_store: false, ..objects };
     let stored = if can_use_results { Stored::open(&args.stored, &args.reading, &options)? } else { Stored::default() };
     let stored = Arc::new(stored);
     let threads = options.threads;
@@ -341,16 +345,20 @@ fn gaps_in(searched: &[SearchedArchive], args: &FindArgs) -> Vec<String> {
     if unopened > 0 {
         gaps.push(format!("the inside of {}; add --nested", counted_as(unopened, "packed member", "packed members")));
     }
-    let raft_logs = searched.iter().filter(|archive| archive.found.has_raft_log).count();
-    if raft_logs > 0 && args.content.is_some() {
-        gaps.push(format!("the encrypted Raft log of {}; add --objects", counted_as(raft_logs, "Swarm", "Swarms")));
+    let is_unanswered = searched.iter().all(|archive| archive.found.members.is_empty());
+    let clusters = searched.iter().filter(|archive| archive.found.has_objects).count();
+    if clusters > 0 && (is_unanswered || args.content.is_some()) {
+        let backups = counted_as(clusters, "backup", "backups");
+        gaps.push(format!("the objects in {backups} of a cluster, such as those in a Raft log; add --objects"));
+    }
+    if is_unanswered && args.content.is_some() && searched.iter().any(|archive| archive.found.has_services) {
+        gaps.push("the settings of services that `cat` does not show, such as their limits".to_owned());
     }
     let unsearchable: u64 = searched.iter().map(|archive| archive.found.unsearchable).sum();
     if unsearchable > 0 {
         let documents = counted_as(unsearchable, "document", "documents");
         gaps.push(format!("the text of {documents} with a password, or in a format such as PDF, DOC or RTF"));
     }
-    let is_unanswered = searched.iter().all(|archive| archive.found.members.is_empty());
     let lacks_charset = searched.iter().any(|archive| archive.found.charset.is_none());
     if is_unanswered && lacks_charset && args.content.as_ref().is_some_and(|typed| !typed.is_ascii()) {
         gaps.push("text in old character sets; add an option such as `--charset latin1`".to_owned());

@@ -20,7 +20,9 @@ impl MemberSearch {
         let name = archive.name().to_owned();
         let read = objects::read(archive, query, &self.inside, options, &mut &self.secrets)?;
         let (mut found, mut newest, mut unopened_archive) = (self.no_members(None), None, None);
+        let mut has_services = false;
         let mut note_archive = |objects: &ClusterObjects| {
+            has_services = objects.iter().any(|object| object.path.starts_with(b"swarm/services/"));
             (newest, unopened_archive) = (objects.newest_member(), objects.unopened_archive().map(str::to_owned));
         };
 
@@ -47,6 +49,7 @@ impl MemberSearch {
 
         // `--nested` does not open a value that is itself an archive.
         (found.newest, found.unopened, found.unopened_archive) = (newest, 0, unopened_archive);
+        found.has_services = has_services;
         Ok((reading, found))
     }
 }

@@ -185,7 +185,10 @@ pub(crate) enum ListFormat {
     Sha256sum,
 }
 
-pub(crate) fn run(args: &List, given: &TypedOptions) -> Result<Exit, CliError> {
+pub(crate) fn run(args: &mut List, given: &TypedOptions) -> Result<Exit, CliError> {
+    if args.objects {
+        objects::complete(&mut args.only);
+    }
     check_format(args)?;
     if args.format == ListFormat::Names {
         given.warn_of_no_effect(&["hash"], "with --format names");
@@ -373,7 +376,9 @@ fn list_members(
         Unreported::from(replayed.try_map(|_| Ok::<_, CliError>(listed))?)
     } else if args.objects {
         let patterns: Vec<&[u8]> = args.only.iter().map(|pattern| pattern.as_encoded_bytes()).collect();
-        let query = ObjectQuery::new(&patterns, ObjectUse::List);
+        // Among several archives, most have only one of the stores.
+        let query =
+            ObjectQuery { needs_store: found.is_none(), ..ObjectQuery::new(&patterns, ObjectUse::List, &severities) };
         let _bar = inspect::progress_bar(&archive, &args.reading, &options);
         objects::read(archive, &query, &options::inside(&args.reading), &options, secrets)?.try_map(|objects| {
             let mut lister = new_lister(None);
