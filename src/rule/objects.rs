@@ -126,7 +126,7 @@ impl SetFindings<'_> {
                 _ if min == 1 => (&code::RULE_MISSING, format!("the object {paths} is missing")),
                 _ => (&code::RULE_MISSING, format!("{found}, expected at least {min}")),
             };
-            let advice = "Check that the cluster had it at the time. `veritar list` shows them with --objects.";
+            let advice = "Check what has changed in the cluster. With --objects, `veritar list` shows all objects.";
             let mut overrides = rule.overrides.clone();
             overrides.why.get_or_insert_with(|| "A rule says how many of these objects the cluster has.".to_owned());
             overrides.fix.get_or_insert_with(|| advice.to_owned());
