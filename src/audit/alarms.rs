@@ -33,7 +33,8 @@ pub(crate) fn warns_of_loss(finding: &Finding) -> bool {
 pub(crate) fn is_alarming_in_audit(finding: &Finding, lowered: &[&Code]) -> bool {
     let failed_runs = [&code::AUDIT_RUN_INCOMPLETE, &code::AUDIT_REHEARSAL_FAILED, &code::AUDIT_NEWER_DAMAGED];
     let is_failed_run = failed_runs.contains(&finding.code);
-    is_alarming(finding, if is_failed_run || warns_of_loss(finding) { &[] } else { lowered })
+    let is_notice = finding.severity == Severity::Warning && *finding.code == code::CERTIFICATE_EXPIRES_SOON;
+    is_notice || is_alarming(finding, if is_failed_run || warns_of_loss(finding) { &[] } else { lowered })
 }
 
 /// The dumps that were verified together. One of them can show that a warning about another is harmless.

@@ -3,6 +3,8 @@
 //! The input is a list of *records*, which are the JSON reports on verified archives. Results refer to an archive by
 //! its index in that list. The list can include deleted archives, whose records an earlier audit has stored.
 
+use std::collections::BTreeSet;
+
 use veritar_core::code;
 use veritar_history::cluster::{AuditedArchive as _, PartKind};
 use veritar_history::document::{ArchiveRecord, Unverified};
@@ -12,7 +14,7 @@ use crate::details::Details;
 use crate::observations::Observations;
 use crate::options::AuditOptions;
 use crate::readiness::Readiness;
-use crate::series::{AllSeries, SeriesAudit};
+use crate::series::{AllSeries, Series, SeriesAudit};
 
 /// The result of an audit.
 #[derive(Debug)]
@@ -32,11 +34,22 @@ pub struct Audit {
     pub ignored: Vec<String>,
     /// The identifiers in `ignored` that were left out only because the user has ended all series of the cluster.
     pub ended: Vec<String>,
+    /// The number of archives that [`AuditOptions::before`] has left out.
+    pub(crate) later_archives: usize,
     /// The requirements that were checked.
     pub options: AuditOptions,
 }
 
 impl Audit {
+    /// Returns the record indexes of the newest archives and of those that a restore would use.
+    pub(crate) fn chosen(&self) -> BTreeSet<usize> {
+        let parts = self
+            .sets
+            .iter()
+            .flat_map(|set| set.parts.iter().chain(set.earlier.iter().flatten()).chain(&set.to_restore));
+        parts.filter_map(|part| part.archive).chain(self.series.listed.iter().flat_map(Series::selected)).collect()
+    }
+
     /// Describes what the audit of the clusters did not check because an option was not given.
     pub(crate) fn not_checked(&self) -> Vec<String> {
         let mut sentences = Vec::new();
@@ -58,6 +71,14 @@ impl Audit {
             sentences.push(format!("The age of {backups} was not checked; use --max-age to set a limit."));
         }
         sentences
+    }
+
+    /// Iterates over the selected archives that have not been deleted, with their record indexes.
+    pub fn selected_archives<'a>(
+        &'a self,
+        records: &'a [ArchiveRecord],
+    ) -> impl Iterator<Item = (usize, &'a ArchiveRecord)> {
+        records.iter().enumerate().filter(|(index, record)| !record.is_deleted && self.series.is_selected(*index))
     }
 
     /// Whether there is a warning that someone should see even if the audit is ready.
@@ -142,5 +163,15 @@ pub(crate) fn audit_with(
         Some(Unverified::Failed) => verdict = verdict.max(Readiness::Undecided),
         None => {}
     }
-    Audit { verdict, sets, series, unidentified, unread: Vec::new(), ignored, ended, options: options.clone() }
+    Audit {
+        verdict,
+        sets,
+        series,
+        unidentified,
+        unread: Vec::new(),
+        ignored,
+        ended,
+        later_archives: 0,
+        options: options.clone(),
+    }
 }

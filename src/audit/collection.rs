@@ -16,8 +16,10 @@ use veritar_steps::rescue_of;
 use veritar_verify::{FoundArchives, StoredList};
 
 use crate::assessment::{Audit, audit_with};
+use crate::before::remove_later_backups;
 use crate::details::Details as _;
 use crate::error::AuditError;
+use crate::expiry::{excuse_older, judge_for_restore, keep_deciding_certificates};
 use crate::members::{AuditDetails, HeldLists};
 use crate::observations::{Observations, SkippedFile};
 use crate::options::AuditOptions;
@@ -110,6 +112,12 @@ impl<'a> BackupCollection<'a> {
         &self.found
     }
 
+    /// Keeps only some of the found archives. Call this before adding any record.
+    pub fn retain(&mut self, is_kept: impl Fn(&ArchivePath) -> bool) {
+        self.found.paths.retain(is_kept);
+        self.observed.skipped.clear();
+    }
+
     /// Returns the paths that the user has named.
     pub fn named(&self) -> &[ArchivePath] {
         self.named
@@ -184,18 +192,28 @@ impl<'a> BackupCollection<'a> {
             gone = results.gone_backups(self.named, &self.found, &self.options);
             forgettable = self.add_history(&mut records, &mut gone, results, sources)?;
         }
-        let Self { named, found, options, mut observed, packed, .. } = self;
+        let Self { named, found, mut options, mut observed, mut packed, .. } = self;
         add_times(&mut records, &options);
+        let older = judge_for_restore(&mut records, &options);
         observed.ended = ended_and_deleted(&records);
         observed.ended.extend(ended_and_rejected(&observed.skipped));
 
         let archives: BTreeMap<String, &ArchivePath> = found.paths.iter().map(|path| (path.name(), path)).collect();
         let members = &|name: &str| sources.members?(archives.get(name)?);
+        let mut later_archives = 0;
+        if let Some(before) = options.before {
+            let details = AuditDetails { records: &records, packed: &packed, members };
+            let first = audit_with(&records, &observed, &options, &details);
+            later_archives = remove_later_backups(&first, before, &mut records, &mut packed, &mut observed);
+            options.restore_time = options.restore_time.min(before);
+        }
         let details = AuditDetails { records: &records, packed: &packed, members };
-        let mut audit = audit_with(&records, &observed, &options, &details);
+        let mut audit = Audit { later_archives, ..audit_with(&records, &observed, &options, &details) };
         packed.check_reads()?;
+        excuse_older(&mut records, &older, &audit.chosen());
 
-        if let Some(results) = sources.results {
+        // An audit of an earlier time lacks the backups that decide what the history must keep.
+        if let Some(results) = sources.results.filter(|_| options.before.is_none()) {
             let candidates = forgettable.keys().copied().collect();
             let dispensable =
                 dispensable_records(&records, &observed, &candidates, &options, &|index| packed.census(index));
@@ -230,7 +248,7 @@ impl<'a> BackupCollection<'a> {
         let verified = std::mem::take(&mut self.verified).into_values();
         let mut records = Vec::with_capacity(verified.len() + reported.len() + self.cold.len());
         for record in verified.chain(reported.into_values().map(|(_, record)| record)) {
-            records.push(sources.summary_of(self.packed.push(record)?));
+            records.push(sources.summary_of(self.packed.push(record)?, &self.options));
         }
         for record in std::mem::take(&mut self.cold) {
             // The history must not take the object for a deleted one.
@@ -274,7 +292,7 @@ impl<'a> BackupCollection<'a> {
             let reused_path = record.reused_path.clone();
             let packed_record = self.packed.pack(record);
             let record = self.packed.push(packed_record)?;
-            records.push(sources.summary_of(ArchiveRecord { is_deleted: true, reused_path, ..record }));
+            records.push(sources.summary_of(ArchiveRecord { is_deleted: true, reused_path, ..record }, &self.options));
         }
         Ok(forgettable)
     }
@@ -334,11 +352,12 @@ impl<'a> BackupCollection<'a> {
 }
 
 impl AuditSources<'_> {
-    fn summary_of(&self, mut record: ArchiveRecord) -> ArchiveRecord {
+    fn summary_of(&self, mut record: ArchiveRecord, options: &AuditOptions) -> ArchiveRecord {
         if let Some(rehearsals) = self.rehearsals {
             rehearsals.add_to(&mut record);
         }
         record.opened_with.clone_from(&self.secret_options);
+        keep_deciding_certificates(&mut record, options.restore_time);
         summarize(record)
     }
 }

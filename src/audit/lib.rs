@@ -61,11 +61,13 @@
 mod acceptance;
 mod alarms;
 mod assessment;
+mod before;
 mod cluster;
 mod collection;
 mod details;
 mod error;
 mod expectations;
+mod expiry;
 pub mod library;
 mod losses;
 mod members;
@@ -75,6 +77,7 @@ mod options;
 mod series;
 mod packed;
 mod part;
+mod points;
 mod reading;
 mod receipts;
 mod policy;
@@ -94,6 +97,7 @@ pub use cluster::BackupSet;
 pub use collection::{AuditSources, AuditedBackups, BackupCollection, MemberLists};
 pub use error::AuditError;
 pub use expectations::{SeriesExpectations, check_named_archive};
+pub use expiry::OlderArchives;
 pub use members::HeldLists;
 pub use options::{AuditOptions, SeriesOptions, options_to_repeat};
 pub use packed::{PackedRecord, PackedRecords, summarize};
@@ -107,7 +111,7 @@ pub use receipts::{SeriesMember, in_series, read_receipts};
 pub use record::is_other_file;
 pub use rehearsals::{Rehearsals, history_error, read_rehearsals};
 pub use render::{
-    AuditTextOptions, RestoreStep, audit_document, audit_schema, headline, write_audit, write_audit_with,
+    AuditRows, AuditTextOptions, RestoreStep, audit_document, audit_schema, headline, write_audit, write_audit_with,
     write_audited_archives, write_restore_losses, write_restore_step,
 };
 pub use results::{Catalog, CatalogEntry, JOB_FILES, OverviewSettings, Partition, ReadSettings, Results, Role, Start};

@@ -1,5 +1,7 @@
 //! Finds the databases, tables, directories and named files that the newest backup of a series or a part has lost.
 
+use std::collections::BTreeSet;
+
 use jiff::Timestamp;
 use veritar_core::code::Severity;
 use veritar_core::{Finding, escaped, to_u64};
@@ -24,17 +26,27 @@ pub(crate) struct HiddenLoss {
     pub(crate) warning: Finding,
 }
 
-/// Compares the intact `backups`, which are record indexes with their times, oldest first. The last backup of each loss
-/// is named by its path.
+/// The result of comparing the backups of a series.
+pub(crate) struct Comparison {
+    /// The losses of the newest backup. The last backup of each is named by its path.
+    pub(crate) losses: Vec<Loss>,
+    /// The record indexes of the backups that had a severe loss when they were the newest.
+    pub(crate) with_losses: BTreeSet<usize>,
+    /// The baseline that can match the names of the losses.
+    baseline: Baseline,
+}
+
+/// Compares the intact `backups`, which are record indexes with their times, oldest first.
 pub(crate) fn find(
     backups: &[(usize, Option<Timestamp>)],
     records: &[ArchiveRecord],
     censuses: Censuses<'_>,
     choices: &ItemChoices,
-) -> Vec<Loss> {
-    let (mut losses, _) = compare(backups, records, censuses, choices);
-    add_earlier_copies(&mut losses, backups, records, censuses);
-    losses
+    is_severe: &dyn Fn(&Loss) -> bool,
+) -> Comparison {
+    let mut comparison = compare(backups, records, censuses, choices, is_severe);
+    add_earlier_copies(&mut comparison.losses, backups, records, censuses);
+    comparison
 }
 
 /// Finds another archive for each loss whose last backup is no longer among the intact `backups`. Receipts and stored
@@ -73,7 +85,7 @@ pub(crate) fn hidden(
 ) -> Vec<HiddenLoss> {
     let Some((exact, (newest, time))) = choices.only_exact().zip(backups.last()) else { return Vec::new() };
     let created = records.get(*newest).and_then(|record| Some(record.receipt.as_ref()?.created));
-    let (losses, baseline) = compare(backups, records, censuses, &exact);
+    let Comparison { losses, baseline, .. } = compare(backups, records, censuses, &exact, &|_| false);
     let hidden = |loss: &Loss| {
         let accepted = choices.accepted.iter().find(|accepted| baseline.covers(accepted, loss))?;
         let is_new = loss.since.is_some_and(|since| since == time.unwrap_or_default() || Some(since) == created);
@@ -82,60 +94,75 @@ pub(crate) fn hidden(
     losses.iter().filter_map(hidden).take(MAX_NAMED).collect()
 }
 
-/// Returns the losses, and the baseline that can match their names.
 fn compare(
     backups: &[(usize, Option<Timestamp>)],
     records: &[ArchiveRecord],
     censuses: Censuses<'_>,
     choices: &ItemChoices,
-) -> (Vec<Loss>, Baseline) {
+    is_severe: &dyn Fn(&Loss) -> bool,
+) -> Comparison {
     let with_records = || backups.iter().filter_map(|(index, time)| Some((*index, records.get(*index)?, *time)));
     let mut recorded = with_records().next_back().and_then(|(_, newest, _)| newest.receipt.as_ref()?.baseline.clone());
 
     let mut own = Baseline::default();
     let mut has_had_secrets = false;
+    let mut with_losses = BTreeSet::new();
     for (position, (index, record, time)) in with_records().enumerate() {
         // A single backup has nothing to be compared with, so its census stays packed.
-        if backups.len() == 1 {
-            break;
+        let census = if backups.len() > 1 { censuses(index) } else { None };
+        if let Some(mut census) = census {
+            // Stored results may come from an audit that was given the secrets that this one lacks.
+            has_had_secrets |= census.is_confidential;
+            if has_had_secrets {
+                census.skip_members_without_secret();
+            }
+            let time = time.unwrap_or_default();
+            own.add(&census, Sighting { archive: record.source.clone(), sequence: to_u64(position), time }, choices);
+            if let Some(recorded) = &mut recorded {
+                recorded.reveal(census.names());
+            }
         }
-        let Some(mut census) = censuses(index) else { continue };
-        // Stored results may come from an audit that was given the secrets that this one lacks.
-        has_had_secrets |= census.is_confidential;
-        if has_had_secrets {
-            census.skip_members_without_secret();
-        }
-        own.add(
-            &census,
-            Sighting { archive: record.source.clone(), sequence: to_u64(position), time: time.unwrap_or_default() },
-            choices,
-        );
-        if let Some(recorded) = &mut recorded {
-            recorded.reveal(census.names());
+
+        let in_receipt = record.receipt.as_ref().and_then(|receipt| receipt.baseline.as_deref());
+        if recorded_losses(in_receipt, choices).chain(further_losses(&own, in_receipt, choices)).any(is_severe) {
+            with_losses.insert(index);
         }
     }
-    let Some(recorded) = recorded else { return (own.reported().cloned().collect(), own) };
+    let Some(recorded) = recorded else {
+        return Comparison { losses: own.reported().cloned().collect(), with_losses, baseline: own };
+    };
 
-    // `veritar backup` has also seen the backups that retention has deleted, and knows which losses were accepted.
-    let mut losses: Vec<Loss> =
-        recorded.reported().filter(|loss| !recorded.is_covered(loss, choices)).cloned().collect();
+    let mut losses: Vec<Loss> = recorded_losses(Some(&recorded), choices).cloned().collect();
     for loss in &mut losses {
         if let Some((_, record, _)) = with_records().rfind(|(_, record, _)| record.file_name() == loss.last.archive) {
             loss.last.archive.clone_from(&record.source);
         }
     }
-    let is_unknown_to_backup = |loss: &&Loss| {
-        loss.last.time.as_second() < recorded.since.as_second() || own.is_named_in(&loss.name, &choices.watched)
-    };
-    let further: Vec<Loss> = own
-        .reported()
-        .filter(is_unknown_to_backup)
+    let further: Vec<Loss> = further_losses(&own, Some(&recorded), choices)
         .filter(|loss| losses.iter().all(|known| known.name != loss.name))
         .cloned()
         .collect();
     losses.extend(further);
     losses.sort_by_key(|loss| !loss.is_fault());
-    (losses, *recorded)
+    Comparison { losses, with_losses, baseline: *recorded }
+}
+
+/// Returns the losses in a receipt. `veritar backup` has also seen the backups that retention has deleted, and knows
+/// which losses were accepted.
+fn recorded_losses<'a>(recorded: Option<&'a Baseline>, choices: &'a ItemChoices) -> impl Iterator<Item = &'a Loss> {
+    recorded.into_iter().flat_map(|recorded| recorded.reported().filter(|loss| !recorded.is_covered(loss, choices)))
+}
+
+/// Returns the losses in the audit's `own` baseline that `veritar backup` cannot have `recorded`.
+fn further_losses<'a>(
+    own: &'a Baseline,
+    recorded: Option<&'a Baseline>,
+    choices: &'a ItemChoices,
+) -> impl Iterator<Item = &'a Loss> {
+    own.reported().filter(move |loss| {
+        recorded.is_none_or(|recorded| loss.last.time.as_second() < recorded.since.as_second())
+            || own.is_named_in(&loss.name, &choices.watched)
+    })
 }
 
 /// Returns the findings that the archive `newest` of `series` lacks these items.

@@ -15,6 +15,8 @@ use veritar_verify::{SeverityOverrides, VerifyOptions};
 pub struct AuditOptions {
     /// The time at which the restore is assumed to happen.
     pub restore_time: Timestamp,
+    /// If this is set, the audit is about the last restore points before this time.
+    pub before: Option<Timestamp>,
     /// The maximum age of each archive at the restore time.
     pub max_age: Option<SignedDuration>,
     /// The maximum time between the archives of one set.
@@ -57,6 +59,7 @@ impl AuditOptions {
     pub fn at(restore_time: Timestamp) -> Self {
         Self {
             restore_time,
+            before: None,
             max_age: None,
             max_distance: Self::MAX_DISTANCE,
             parts: Vec::new(),

@@ -23,7 +23,6 @@ use veritar_io::{Spool, SpooledPiece};
 use crate::assessment::Audit;
 use crate::readiness::MAX_REPEATED;
 use crate::record::{has_verified_layer, without_secret_names};
-use crate::series::Series;
 
 /// The maximum number of blobs in a compressed record. Longer lists are stored uncompressed, because they do not
 /// compress and the summary needs them anyway.
@@ -125,7 +124,7 @@ impl PackedRecords {
     /// # Errors
     /// Fails if no record has this index.
     pub fn whole(&self, index: usize, summary: &ArchiveRecord) -> io::Result<ArchiveRecord> {
-        Ok(ArchiveRecord {
+        let mut whole = ArchiveRecord {
             blobs: None,
             rehearsed: summary.rehearsed.clone(),
             receipt: summary.receipt.clone(),
@@ -134,7 +133,11 @@ impl PackedRecords {
             is_deleted: summary.is_deleted,
             reused_path: summary.reused_path.clone(),
             ..without_secret_names(self.unpack(self.listed.get(index).ok_or(io::ErrorKind::NotFound)?)?)
-        })
+        };
+        if let Some(dates) = summary.expiry_dates {
+            whole.judge_expiry(dates);
+        }
+        Ok(whole)
     }
 
     /// Replaces the summaries of the archives that `audit` selected with their full records, which reports and restore
@@ -143,18 +146,19 @@ impl PackedRecords {
     /// # Errors
     /// Fails if `audit` was made from other records.
     pub fn unpack_selected(&self, audit: &Audit, summaries: &mut [ArchiveRecord]) -> io::Result<()> {
-        let parts = audit
-            .sets
-            .iter()
-            .flat_map(|set| set.parts.iter().chain(set.earlier.iter().flatten()).chain(&set.to_restore));
-        let of_series = audit.series.listed.iter().flat_map(Series::selected);
         let recovered: Vec<usize> = audit.series.listed.iter().flat_map(|series| series.recovered(summaries)).collect();
-        for index in parts.filter_map(|part| part.archive).chain(of_series).chain(recovered) {
+        for index in audit.chosen().into_iter().chain(recovered) {
             let summary = summaries.get_mut(index).ok_or(io::ErrorKind::NotFound)?;
             let whole = self.whole(index, summary)?;
             *summary = ArchiveRecord { blobs: summary.blobs.take(), ..whole };
         }
         Ok(())
+    }
+
+    /// Keeps the records for whose indexes `is_kept` is true. Their indexes change as in `Vec::retain`.
+    pub(crate) fn retain(&mut self, is_kept: &[bool]) {
+        let mut decisions = is_kept.iter();
+        self.listed.retain(|_| decisions.next() == Some(&true));
     }
 
     /// Returns the census in the record at `index`.

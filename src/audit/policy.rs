@@ -4,7 +4,7 @@
 //! policy rank the candidates for a restore. Age and `--fail-on` only count for the verdict.
 
 use veritar_core::code::{self, OnError, Severity};
-use veritar_core::{Finding, Location, Policy, escaped_short, human_duration};
+use veritar_core::{Area, Finding, Location, Policy, escaped_short, human_duration};
 use veritar_history::document::{self, ArchiveRecord, Overall};
 use veritar_verify::SeverityOverrides;
 
@@ -18,6 +18,7 @@ pub(crate) fn prepared(mut record: ArchiveRecord) -> ArchiveRecord {
     };
     record.verdict = record.verdict_by(is_timeless);
     record.findings.retain(is_timeless);
+    record.forget_expiry();
 
     // No restore may rest on the vendor's check.
     let has_only_vendor_check = record.facts.as_ref().is_some_and(|facts| facts.has_only_vendor_check);
@@ -39,6 +40,9 @@ pub(crate) fn with_vendor_check(mut record: ArchiveRecord, vendor_check: Option<
     record.verdict = Overall::Pass;
     for finding in &mut record.findings {
         finding.severity = finding.severity.min(Severity::Warning);
+    }
+    for certificate in &mut record.certificates {
+        certificate.change_severities(|_, own| own.min(Severity::Warning));
     }
     record
 }
@@ -62,6 +66,9 @@ fn after_error(verdict: Overall, on_error: OnError) -> Overall {
 
 /// Raises the findings of a saved report as a verification with these `severities` would have done.
 pub(crate) fn raise_severities(record: &mut ArchiveRecord, severities: &SeverityOverrides) {
+    for certificate in &mut record.certificates {
+        certificate.change_severities(|code, own| severities.get(code).map_or(own, |stated| stated.max(own)));
+    }
     for finding in &mut record.findings {
         let Some(code) = code::find(&finding.code) else { continue };
         let Some(raised) = severities.get(code).filter(|severity| *severity > finding.severity) else { continue };
@@ -101,6 +108,10 @@ pub(crate) fn problems_of_chain<'a>(chain: &[&'a ArchiveRecord]) -> Vec<(&'a Arc
             Some(Policy::Deleted) if is_newest => true,
             Some(Policy::Deleted | Policy::Missing) => {
                 is_full && chain[..position].iter().all(|later| may_also_lack(later, finding))
+            }
+            // A later link may have the renewed certificate.
+            _ if Area::of_id(&finding.code) == Area::Certificate => {
+                !chain[..position].iter().any(|later| finding.entry.as_ref().is_some_and(|path| later.probes(path)))
             }
             // The audit checks the chain itself.
             None if finding.code == code::TAR_INCREMENTAL.id => false,

@@ -26,7 +26,9 @@ pub(crate) const MAX_REPEATED: usize = 5;
 /// with one code must not hide another, because only that one may be alarming.
 pub(crate) fn is_repeated(finding: &document::Finding, earlier: usize, codes: &mut BTreeSet<String>) -> bool {
     let is_new_code = codes.insert(finding.code.to_string());
-    let is_alarming = finding.kind().is_about_lost_data() || code::find(&finding.code).is_some_and(is_skipped_check);
+    let is_alarming = finding.kind().is_about_lost_data()
+        || finding.code == code::CERTIFICATE_EXPIRES_SOON.id
+        || code::find(&finding.code).is_some_and(is_skipped_check);
     earlier < MAX_REPEATED || (is_new_code && is_alarming && finding.severity == Severity::Warning)
 }
 

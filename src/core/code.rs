@@ -1599,7 +1599,7 @@ codes! {
         "Check the clocks and the date. If the certificate is wrong, issue it again.";
     CERTIFICATE_EXPIRES_SOON = "certificate/expires-soon", Advice, Warning, Fail,
         "certificate expires soon",
-        "A restored system will work at first, but will fail when the certificate expires. The rule file sets how many days in advance veritar warns.",
+        "A restored system will work at first, but will fail when the certificate expires. veritar warns when less than 30 days and less than a tenth of the certificate's validity remain, unless the rule sets `min-days`.",
         "Renew the certificate now, then run the backup again.";
     CERTIFICATE_WEAK = "certificate/weak", Advice, Warning, Fail,
         "certificate uses a weak key or signature",
@@ -1642,6 +1642,10 @@ codes! {
         "The archive has an irregularity that the product's own backups never have. For example, the end-of-archive marker is missing, or extra data follows the marker.",
         "Read the finding's message to see what is irregular. Then run the backup again.";
     // --- several backups of one cluster ---
+    AUDIT_NO_POINT = "audit/no-point", Incomplete, Error, Fail,
+        "no restore point before that time",
+        "A restore point is a backup that is ready, or a complete set of such backups. All its archives must have been made before the time in `--before`.",
+        "Run the audit without `--before` to see the restore points. Then choose a later time, or add the directory that has older backups. To restore only some of the backups, use `--series`, `--cluster` or `--parts`.";
     AUDIT_PART_MISSING = "audit/part-missing", Incomplete, Error, Fail,
         "a part of the cluster has no backup",
         "Without a Swarm backup, services, networks, secrets and configs are lost. Without a UCP backup, users and access control are lost. DTR needs two backups: one for the images, and one for the metadata, which holds the names of the images.",

@@ -18,6 +18,8 @@ pub enum Policy {
     Missing,
     /// The same, but tar's listings show that those members no longer exist.
     Deleted,
+    /// A certificate was valid when the backup was made, but does not last until the restore. Only audits say this.
+    Expiry,
     /// Any other rule of the user, or a raised severity.
     #[serde(other)]
     Demand,

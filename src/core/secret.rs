@@ -1,6 +1,6 @@
 //! Holds passphrases and keys, which are zeroed when they are dropped and are never printed.
 
-use std::sync::{Mutex, MutexGuard, PoisonError};
+use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::{fmt, io};
 
 use zeroize::Zeroizing;
@@ -90,12 +90,13 @@ pub trait SecretProvider: Send {
 }
 
 /// Lets several threads use one provider, so that a passphrase is only asked for once.
-pub struct SharedSecrets<'a>(Mutex<Box<dyn SecretProvider + 'a>>);
+#[derive(Clone)]
+pub struct SharedSecrets<'a>(Arc<Mutex<Box<dyn SecretProvider + 'a>>>);
 
 impl<'a> SharedSecrets<'a> {
     /// Shares `secrets`.
     pub fn new(secrets: impl SecretProvider + 'a) -> Self {
-        Self(Mutex::new(Box::new(secrets)))
+        Self(Arc::new(Mutex::new(Box::new(secrets))))
     }
 
     fn lock(&self) -> MutexGuard<'_, Box<dyn SecretProvider + 'a>> {

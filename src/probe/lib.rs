@@ -112,7 +112,7 @@ pub use raft::{
 pub use reference_graph::{BrokenReference, ReferenceGraph};
 pub use registry::{RegistryFile, parse_sha256};
 pub use restored::NO_DEFINITIONS;
-pub use result::{ContentFault, ExpectedDigest, ProbeResult, SqlTraits};
+pub use result::{CertificateDates, ContentFault, ExpectedDigest, ProbeResult, SqlTraits};
 pub use row::RowProbe;
 pub use runner::{ProbeRunner, ProbeSpec};
 pub use secrets::SecretScanner;

@@ -6,7 +6,7 @@ use veritar_core::code::Severity;
 use veritar_core::{escaped, human_bytes};
 use veritar_history::document::Overall;
 
-use crate::pipeline::{PrintableFinding as _, PrintableRecord as _, ReportedArchives, VerificationRun};
+use crate::pipeline::{PrintableFinding as _, PrintableRecord as _, ReportRow, ReportRows, RowRole, VerificationRun};
 use crate::summary::Summary;
 use crate::text::count_archives;
 
@@ -23,19 +23,20 @@ const TOTAL_COMMAND: &str = "::notice title=veritar::";
 ///
 /// # Errors
 /// The output could not be written, or the archives could not be read.
-pub fn write_github(out: &mut dyn Write, archives: ReportedArchives<'_>, run: &VerificationRun<'_>) -> io::Result<()> {
+pub fn write_github(out: &mut dyn Write, rows: ReportRows<'_>, run: &VerificationRun<'_>) -> io::Result<()> {
     let (mut errors, mut warnings) = (Annotations::new("error"), Annotations::new("warning"));
-    for archive in archives {
-        let archive = archive?;
+    for row in rows {
+        let ReportRow { archive, role } = row?;
         let path = run.path_in_directory(&archive.source);
         let name = archive.name();
         if archive.error.is_some()
             && let Some((title, error)) = archive.reason()
         {
-            errors.add(path.as_deref(), title, &format!("{name}: {error}"));
+            let annotations = if role == RowRole::Uncounted { &mut warnings } else { &mut errors };
+            annotations.add(path.as_deref(), title, &format!("{name}: {error}"));
         }
         for finding in archive.problems() {
-            let annotations = if finding.severity == Severity::Error { &mut errors } else { &mut warnings };
+            let annotations = if role.shown(finding.severity) == Severity::Error { &mut errors } else { &mut warnings };
             annotations.add(
                 path.as_deref(),
                 &finding.code,
@@ -106,18 +107,15 @@ fn total(summary: &Summary) -> String {
 ///
 /// # Errors
 /// The output could not be written, or the archives could not be read.
-pub fn write_github_summary(
-    out: &mut dyn Write,
-    archives: ReportedArchives<'_>,
-    run: &VerificationRun<'_>,
-) -> io::Result<()> {
+pub fn write_github_summary(out: &mut dyn Write, rows: ReportRows<'_>, run: &VerificationRun<'_>) -> io::Result<()> {
     let (mut failed, mut passed) = (String::new(), String::new());
     let mut omitted = 0_usize;
-    for archive in archives {
-        let archive = archive?;
+    for row in rows {
+        let ReportRow { archive, role } = row?;
+        let remark = if role == RowRole::Uncounted { " (does not count)" } else { "" };
         let reason = archive.reason().map(|(code, message)| format!("{code}: {message}")).unwrap_or_default();
         let row = format!(
-            "<tr><td>{}</td><td><code>{}</code></td><td>{}</td><td>{}</td><td>{}</td></tr>\n",
+            "<tr><td>{}{remark}</td><td><code>{}</code></td><td>{}</td><td>{}</td><td>{}</td></tr>\n",
             archive.verdict.as_str(),
             escape_html(&archive.name()),
             archive.entries,

@@ -1,16 +1,16 @@
 //! Writes test results in the XML format of JUnit, which Jenkins, GitLab and others can show. Each archive is one test.
 //!
-//! An archive that fails is a JUnit failure. An unreadable or inconclusive archive is a JUnit error. The output is
-//! valid according to the schemas of both Ant and Jenkins.
+//! An archive that fails is a JUnit failure. An unreadable or inconclusive archive is a JUnit error. One that does
+//! not count for an audit is skipped. The output is valid according to the schemas of both Ant and Jenkins.
 
 use std::fmt::Write as _;
 use std::io::{self, BufRead, Write};
 
 use veritar_core::code::Severity;
-use veritar_history::document::{ArchiveRecord, Overall};
+use veritar_history::document::Overall;
 
 use crate::earlier::starts_with;
-use crate::pipeline::{PrintableFinding as _, PrintableRecord as _, ReportedArchives, VerificationRun};
+use crate::pipeline::{PrintableFinding as _, PrintableRecord as _, ReportRow, ReportRows, RowRole, VerificationRun};
 
 const START: &str = "<?xml version=\"1.0\" encoding=\"UTF-8\"?>\n<testsuites>\n<testsuite name=\"veritar\"";
 const END: &str = "</testsuites>";
@@ -22,28 +22,29 @@ const MAX_FINDINGS: usize = 100;
 ///
 /// # Errors
 /// The output could not be written, or the archives could not be read.
-pub fn write_junit(out: &mut dyn Write, archives: ReportedArchives<'_>, run: &VerificationRun<'_>) -> io::Result<()> {
+pub fn write_junit(out: &mut dyn Write, rows: ReportRows<'_>, run: &VerificationRun<'_>) -> io::Result<()> {
     let summary = run.summary;
     let failures = summary.count(Overall::Fail);
     let errors = summary.archives() - summary.count(Overall::Pass) - failures;
     let seconds = run.finished.duration_since(run.started).as_secs_f64();
     write!(out, "{START} id=\"0\" package=\"veritar\" hostname=\"localhost\"")?;
     write!(out, " timestamp=\"{}\"", run.started.strftime("%Y-%m-%dT%H:%M:%S"))?;
-    writeln!(
-        out,
-        " tests=\"{}\" failures=\"{failures}\" errors=\"{errors}\" time=\"{seconds:.3}\">",
-        summary.archives()
-    )?;
+    let skipped = run.uncounted.archives();
+    write!(out, " tests=\"{}\" failures=\"{failures}\" errors=\"{errors}\"", summary.archives() + skipped)?;
+    if skipped > 0 {
+        write!(out, " skipped=\"{skipped}\"")?;
+    }
+    writeln!(out, " time=\"{seconds:.3}\">")?;
     writeln!(out, "<properties><property name=\"version\" value=\"{}\"/></properties>", env!("CARGO_PKG_VERSION"))?;
-    for archive in archives {
-        write_test_case(out, &archive?)?;
+    for row in rows {
+        write_test_case(out, &row?)?;
     }
     let interrupted =
         if summary.unverified > 0 { "the run was interrupted, so some archives were not verified" } else { "" };
     writeln!(out, "<system-out></system-out>\n<system-err>{interrupted}</system-err>\n</testsuite>\n{END}")
 }
 
-fn write_test_case(out: &mut dyn Write, archive: &ArchiveRecord) -> io::Result<()> {
+fn write_test_case(out: &mut dyn Write, ReportRow { archive, role }: &ReportRow) -> io::Result<()> {
     let name = escaped(&archive.name());
     let seconds = archive.seconds.unwrap_or_default();
     write!(out, "<testcase name=\"{name}\" classname=\"veritar.archives\" time=\"{seconds:.3}\"")?;
@@ -51,8 +52,13 @@ fn write_test_case(out: &mut dyn Write, archive: &ArchiveRecord) -> io::Result<(
         return writeln!(out, "/>");
     }
 
-    let element = if archive.verdict == Overall::Fail { "failure" } else { "error" };
     let (code, message) = archive.reason().unwrap_or_default();
+    if *role == RowRole::Uncounted {
+        let message = escaped(&format!("does not count for the verdict: {message} ({code})"));
+        return writeln!(out, ">\n<skipped message=\"{message}\"/>\n</testcase>");
+    }
+
+    let element = if archive.verdict == Overall::Fail { "failure" } else { "error" };
     let mut details = String::new();
     for finding in archive.problems().take(MAX_FINDINGS) {
         // Writing to a string cannot fail.

@@ -92,7 +92,7 @@ pub use listing::{
     StreamedArray, is_json_listing,
 };
 pub use overview::{ShownArchive, write_overview, write_overview_document, write_shelf};
-pub use pipeline::{ReportedArchives, VerificationRun};
+pub use pipeline::{ReportRow, ReportRows, RowRole, VerificationRun};
 pub use prometheus::{Metric, Metrics, with_run_label, write_prometheus};
 pub use prose::{TextOutput, TextWriter, usual_rows};
 pub use rescue::{add_rescue, add_rescue_to_record, failed_digests, rescue_command};

@@ -6,7 +6,8 @@ use std::io;
 use std::path::{Component, Path};
 
 use jiff::Timestamp;
-use veritar_core::{escaped, escaped_message, escaped_short};
+use veritar_core::code::Severity;
+use veritar_core::{CertificateTime, escaped, escaped_message, escaped_short};
 use veritar_history::document::{ArchiveRecord, Finding};
 use veritar_io::ObjectUrl;
 
@@ -15,8 +16,10 @@ use crate::summary::Summary;
 /// The information about a whole run that these formats show in addition to the archives.
 #[derive(Clone, Copy)]
 pub struct VerificationRun<'a> {
-    /// The verdict on all archives.
+    /// The verdicts of the rows that count.
     pub summary: &'a Summary,
+    /// The verdicts of the rows that [do not](RowRole::Uncounted).
+    pub uncounted: &'a Summary,
     /// When the verification started.
     pub started: Timestamp,
     /// When the verification ended.
@@ -25,8 +28,43 @@ pub struct VerificationRun<'a> {
     pub directory: &'a Path,
 }
 
-/// The archives of a run, in order.
-pub type ReportedArchives<'a> = &'a mut dyn Iterator<Item = io::Result<ArchiveRecord>>;
+/// The rows of a run, in order.
+pub type ReportRows<'a> = &'a mut dyn Iterator<Item = io::Result<ReportRow>>;
+
+/// An archive, or something that is presented as one.
+pub struct ReportRow {
+    /// The name, the verdict and the findings.
+    pub archive: ArchiveRecord,
+    /// What it stands for.
+    pub role: RowRole,
+}
+
+/// Says what a row stands for.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum RowRole {
+    /// An archive.
+    Archive,
+    /// An archive that does not pass, but is no reason for the verdict of an audit, such as an older backup.
+    Uncounted,
+    /// A cluster or a series of an audit.
+    Subject {
+        /// The time after which a certificate prevents its restore.
+        restorable_until: Option<CertificateTime>,
+    },
+}
+
+impl From<ArchiveRecord> for ReportRow {
+    fn from(archive: ArchiveRecord) -> Self {
+        Self { archive, role: RowRole::Archive }
+    }
+}
+
+impl RowRole {
+    /// Returns the severity with which a finding of such a row is shown.
+    pub fn shown(self, severity: Severity) -> Severity {
+        if self == Self::Uncounted { severity.min(Severity::Warning) } else { severity }
+    }
+}
 
 /// The parts of an archive record that the formats for pipelines print.
 pub(crate) trait PrintableRecord {
@@ -120,7 +158,13 @@ mod tests {
     #[test]
     fn a_url_is_not_a_path_in_the_directory() {
         let (summary, now) = (Summary::default(), Timestamp::UNIX_EPOCH);
-        let run = VerificationRun { summary: &summary, started: now, finished: now, directory: Path::new("/work") };
+        let run = VerificationRun {
+            summary: &summary,
+            uncounted: &summary,
+            started: now,
+            finished: now,
+            directory: Path::new("/work"),
+        };
 
         assert_eq!(run.path_in_directory("s3://bucket/x"), None);
         assert_eq!(run.path_in_directory("https://example.org/x"), None);

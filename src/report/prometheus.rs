@@ -12,12 +12,12 @@ use std::io::{self, BufRead, Write};
 use veritar_history::document::{ArchiveRecord, Overall};
 
 use crate::earlier::starts_with;
-use crate::pipeline::{PrintableRecord as _, ReportedArchives, VerificationRun};
+use crate::pipeline::{PrintableRecord as _, ReportRow, ReportRows, RowRole, VerificationRun};
 
 const PREFIX: &str = "veritar_";
 
-/// If a run has more archives than this, only those that do not pass get their own metrics. The reason is that every
-/// archive adds one time series to each metric.
+/// If a run has more archives than this, only clusters, series and the archives that do not pass get their own
+/// metrics. The reason is that every archive adds one time series to each metric.
 const MAX_ARCHIVES: usize = 1000;
 
 /// Text that contains metrics. Writing to it cannot fail.
@@ -124,12 +124,8 @@ const ARCHIVE_METRICS: &[ArchiveMetric] = &[
 ///
 /// # Errors
 /// The output could not be written, or the archives could not be read.
-pub fn write_prometheus(
-    out: &mut dyn Write,
-    archives: ReportedArchives<'_>,
-    run: &VerificationRun<'_>,
-) -> io::Result<()> {
-    let selected = select_archives(archives, run.summary.archives())?;
+pub fn write_prometheus(out: &mut dyn Write, rows: ReportRows<'_>, run: &VerificationRun<'_>) -> io::Result<()> {
+    let selected = select_rows(rows, run.summary.archives() + run.uncounted.archives())?;
 
     let mut metrics = Metrics::default();
     add_run_metrics(&mut metrics, run);
@@ -140,32 +136,30 @@ pub fn write_prometheus(
 /// Selects the archives that get their own samples, at most [`MAX_ARCHIVES`].
 ///
 /// The result is keyed by name, so that an archive that was given twice does not produce duplicate samples.
-fn select_archives(
-    archives: ReportedArchives<'_>,
-    archive_count: usize,
-) -> io::Result<BTreeMap<String, ArchiveRecord>> {
-    let mut selected = BTreeMap::new();
-    for archive in archives {
-        let mut archive = archive?;
+fn select_rows(rows: ReportRows<'_>, archive_count: usize) -> io::Result<BTreeMap<String, ReportRow>> {
+    let mut selected = BTreeMap::<String, ReportRow>::new();
+    for row in rows {
+        let ReportRow { mut archive, role } = row?;
         // No metric uses the findings or the census, so they need not stay in memory.
-        archive.findings.clear();
+        (archive.findings, archive.certificates) = (Vec::new(), Vec::new());
         if let Some(facts) = &mut archive.facts {
             (facts.census, facts.profile) = (None, None);
         }
 
-        let is_wanted = archive_count <= MAX_ARCHIVES || archive.verdict != Overall::Pass;
+        let is_subject = matches!(role, RowRole::Subject { .. });
+        let is_wanted = is_subject || archive_count <= MAX_ARCHIVES || archive.verdict != Overall::Pass;
         if !is_wanted || selected.len() >= MAX_ARCHIVES {
             continue;
         }
         match selected.entry(archive.name()) {
             Entry::Vacant(vacant) => {
-                vacant.insert(archive);
+                vacant.insert(ReportRow { archive, role });
             }
             // Two different archives can have the same key if their names are not valid UTF-8. In that case, an
             // archive that passed must not hide one that did not.
             Entry::Occupied(mut earlier) => {
-                if earlier.get().verdict == Overall::Pass {
-                    earlier.insert(archive);
+                if earlier.get().archive.verdict == Overall::Pass {
+                    earlier.insert(ReportRow { archive, role });
                 }
             }
         }
@@ -176,7 +170,7 @@ fn select_archives(
 fn add_run_metrics(metrics: &mut Metrics, run: &VerificationRun<'_>) {
     let mut counts = metrics.gauge("archives", "Number of verified archives by verdict.");
     for verdict in Overall::ALL {
-        counts.sample(&[("verdict", verdict.as_str())], run.summary.count(verdict));
+        counts.sample(&[("verdict", verdict.as_str())], run.summary.count(verdict) + run.uncounted.count(verdict));
     }
 
     let run_end = run.finished.as_second();
@@ -186,16 +180,26 @@ fn add_run_metrics(metrics: &mut Metrics, run: &VerificationRun<'_>) {
     metrics.gauge("run_duration_seconds", "How long the last run took.").sample(&[], duration);
 }
 
-fn add_archive_metrics(metrics: &mut Metrics, archives: &BTreeMap<String, ArchiveRecord>, run_end: i64) {
+fn add_archive_metrics(metrics: &mut Metrics, rows: &BTreeMap<String, ReportRow>, run_end: i64) {
     for definition in ARCHIVE_METRICS {
         let mut metric = metrics.gauge(definition.name, definition.help);
-        for (name, archive) in archives {
-            let Some(value) = (definition.value)(archive, run_end) else { continue };
+        for (name, row) in rows {
+            let Some(value) = (definition.value)(&row.archive, run_end) else { continue };
             match parent_directory(name) {
                 Some(directory) => metric.sample(&[("archive", name), ("directory", directory)], value),
                 None => metric.sample(&[("archive", name)], value),
             }
         }
+    }
+
+    let ends = rows.iter().filter_map(|(name, row)| match row.role {
+        RowRole::Subject { restorable_until } => Some((name, restorable_until?)),
+        RowRole::Archive | RowRole::Uncounted => None,
+    });
+    if ends.clone().next().is_some() {
+        let help = "When a certificate expires that the restore of the cluster or series needs, in seconds since 1970.";
+        let mut metric = metrics.gauge("archive_restorable_until_timestamp_seconds", help);
+        ends.for_each(|(name, end)| metric.sample(&[("archive", name)], end.0));
     }
 }
 

@@ -7,11 +7,11 @@ use serde::Deserialize;
 use serde_json::{Value, json};
 use veritar_core::code::{self, Severity};
 use veritar_core::{escaped_message, hex, percent_encoded};
-use veritar_history::document::{ArchiveRecord, TOOL_NAME};
+use veritar_history::document::TOOL_NAME;
 use veritar_io::ObjectUrl;
 
 use crate::json::write_json;
-use crate::pipeline::{PrintableFinding as _, ReportedArchives, VerificationRun};
+use crate::pipeline::{PrintableFinding as _, ReportRow, ReportRows, VerificationRun};
 
 const SCHEMA: &str = "https://json.schemastore.org/sarif-2.1.0.json";
 
@@ -26,12 +26,12 @@ const MAX_RESULTS: usize = 25_000;
 ///
 /// # Errors
 /// The output could not be written, or the archives could not be read.
-pub fn write_sarif(out: &mut dyn Write, archives: ReportedArchives<'_>, run: &VerificationRun<'_>) -> io::Result<()> {
+pub fn write_sarif(out: &mut dyn Write, rows: ReportRows<'_>, run: &VerificationRun<'_>) -> io::Result<()> {
     write_start(out)?;
 
     let mut results = ResultWriter::default();
-    for archive in archives {
-        for result in archive_results(&archive?, run) {
+    for row in rows {
+        for result in archive_results(&row?, run) {
             results.add(out, &result)?;
         }
     }
@@ -155,12 +155,12 @@ fn level(severity: Severity) -> &'static str {
 }
 
 /// Builds the results for one archive: its read error, if there is one, and then its errors and warnings.
-fn archive_results(archive: &ArchiveRecord, run: &VerificationRun<'_>) -> Vec<Value> {
+fn archive_results(ReportRow { archive, role }: &ReportRow, run: &VerificationRun<'_>) -> Vec<Value> {
     let uri = archive_uri(&archive.source, run);
     let result = |code: &str, severity, message: String, member: Option<String>| {
         json!({
             "ruleId": code,
-            "level": level(severity),
+            "level": level(role.shown(severity)),
             "message": { "text": message },
             "locations": [location(&uri, member.as_deref())],
             "partialFingerprints": { "primaryLocationLineHash": fingerprint(code, &archive.source, &message) },
@@ -244,22 +244,28 @@ pub(crate) fn is_sarif(input: impl Read) -> bool {
 mod tests {
     use super::*;
     use crate::summary::Summary;
-    use veritar_history::document::Overall;
+    use veritar_history::document::{ArchiveRecord, Overall};
 
     #[test]
     fn errors_take_precedence_when_there_are_too_many_results() {
         let archive = |source: &str, severity: &str, count: usize| {
             let finding = json!({ "code": "tar/header", "severity": severity, "message": "damaged" });
             let findings = vec![finding; count];
-            Ok(serde_json::from_value(json!({ "source": source, "verdict": "fail", "findings": findings })).unwrap())
+            let record = json!({ "source": source, "verdict": "fail", "findings": findings });
+            Ok(ReportRow::from(serde_json::from_value::<ArchiveRecord>(record).unwrap()))
         };
         let mut archives =
             [archive("a", "warning", 20_000), archive("b", "error", 15_000), archive("c", "error", 2)].into_iter();
         let mut summary = Summary::default();
         summary.add("a", Overall::Fail);
         let now = jiff::Timestamp::UNIX_EPOCH;
-        let run =
-            VerificationRun { summary: &summary, started: now, finished: now, directory: std::path::Path::new("/") };
+        let run = VerificationRun {
+            summary: &summary,
+            uncounted: &Summary::default(),
+            started: now,
+            finished: now,
+            directory: std::path::Path::new("/"),
+        };
         let mut text = Vec::new();
         write_sarif(&mut text, &mut archives, &run).unwrap();
         assert!(is_sarif(&text[..]));

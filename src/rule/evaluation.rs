@@ -82,6 +82,8 @@ pub struct Evaluation {
     pub skips_product_rules: bool,
     /// Describes the rules that the user may expect, but that did not apply.
     pub unapplied_rules: Vec<String>,
+    /// The certificates that the rules have probed.
+    pub certificates: Vec<crate::ProbedCertificate>,
     /// The `max-age` of each applied rule set, if the time of the backup is known.
     pub age_limits: Vec<AppliedAgeLimit>,
     /// The `min-size-ratio` of each applied rule set.

@@ -8,7 +8,7 @@
 use std::borrow::Cow;
 use std::collections::{BTreeMap, BTreeSet};
 
-use jiff::SignedDuration;
+use jiff::{SignedDuration, Timestamp};
 use veritar_core::code::{self, Code, Severity};
 use veritar_core::known::capture;
 use veritar_core::{Finding, Location, escaped_short, human_duration};
@@ -22,15 +22,18 @@ use super::copies::{AllCopies, prefer_intact_copies};
 use super::findings::SetFindings;
 use super::images;
 use super::parts::{CheckedPart, PartChecker, SpareRole};
-use super::restore::{RestoreChoice, choose_restore, is_other_cluster};
+use super::points::{cutoff, restore_points};
+use super::restore::{Fit, RestoreChoice, choose_restore, is_other_cluster};
 use super::selection::Candidates;
 use super::spares::report_series;
 use crate::acceptance::Acceptances;
 use crate::alarms::is_alarming_in_audit;
+use crate::before::Cutoff;
 use crate::cluster::BackupSet;
 use crate::details::Details;
 use crate::options::AuditOptions;
 use crate::part::{Part, PartStatus};
+use crate::points::{may_hide_point, no_point};
 use crate::readiness::readiness_of;
 use crate::run_warnings::run_warnings;
 use crate::series::{AllSeries, PartJob};
@@ -80,7 +83,10 @@ fn check_cluster(
 
     let checked = checker.check(jobs, &kinds);
     let candidates = Candidates::new(records, &checked, &kinds, options);
-    let parts = candidates.newest_set();
+    let mut fit = Fit::new(records, options, details);
+    let points = restore_points(&candidates, &mut fit, options);
+    let asked_point = options.before.and(points.last()).map(|point| candidates.parts_of(&point.archives));
+    let parts = asked_point.clone().unwrap_or_else(|| candidates.newest_set());
     let rehearsed = last_rehearsed(records, &cluster.archives);
 
     let mut checks = SetChecks { records, parts: &parts, checked: &checked, options, findings: SetFindings::default() };
@@ -95,13 +101,22 @@ fn check_cluster(
     checks.refuse_vendor_check();
     checks.findings.add(images::check(&parts, records, options, details), options);
 
-    let RestoreChoice { earlier, to_restore } = choose_restore(&parts, &candidates, records, options, details);
+    let RestoreChoice { earlier, to_restore } = match options.before {
+        Some(_) => RestoreChoice { earlier: None, to_restore: asked_point.clone().unwrap_or_default() },
+        None => choose_restore(&parts, &candidates, &mut fit),
+    };
     checks.repeat_run_warnings(parts.iter().chain(&to_restore).chain(earlier.iter().flatten()));
+    if let (Some(before), None) = (options.before, &asked_point) {
+        checks.report_no_point(before, &history);
+    }
     let SetFindings { all: findings, alarms } = checks.findings.without_staleness_beside_faults();
 
     BackupSet {
         verdict: readiness_of(&findings, options.fail_on_warning),
         cluster: cluster.id.clone(),
+        cutoff: if options.before.is_some() { cutoff(asked_point.as_deref(), &checked) } else { Cutoff::default() },
+        lacks_asked_point: options.before.is_some() && asked_point.is_none(),
+        points,
         parts,
         findings,
         alarms,
@@ -222,6 +237,20 @@ impl<'a> SetChecks<'a> {
             warnings.retain(|warning| self.findings.all.iter().all(|known| known.message != warning.message));
             self.findings.add(warnings, &options);
         }
+    }
+
+    /// Replaces the findings about the newest set, which is of no use for a restore to the time `before`.
+    fn report_no_point(&mut self, before: Timestamp, history: &[usize]) {
+        let existing = || history.iter().filter_map(|index| self.records.get(*index)).filter(|own| !own.is_deleted);
+        let is_undecided = existing().any(|record| {
+            matches!(record.verdict, Overall::Inconclusive | Overall::Error) && record.taken() < Some(before)
+        });
+        let mut all = std::mem::take(&mut self.findings.all);
+        all.retain(|finding| is_undecided && may_hide_point(finding));
+        if all.is_empty() {
+            all.push(no_point(before, existing().find_map(ArchiveRecord::taken)));
+        }
+        self.findings = SetFindings { all, alarms: BTreeSet::new() };
     }
 
     fn refuse_vendor_check(&mut self) {

@@ -5,7 +5,7 @@
 //! records ──► clusters, registries ──► copies, succession ──► parts ──► selection ──► checks ──► set
 //!             one list for each        one series for         checked   one archive    │
 //!             cluster                  each job               series    for each part  archives, images,
-//!                                                                                      spares, restore
+//!                                                                                      spares, restore, points
 //! ```
 
 mod archives;
@@ -16,6 +16,7 @@ mod findings;
 mod images;
 mod names;
 mod parts;
+mod points;
 mod registries;
 mod restore;
 mod selection;

@@ -21,32 +21,27 @@ pub(super) struct RestoreChoice {
 }
 
 /// Chooses the archives to restore. If the `newest` set cannot be restored, it falls back to older archives.
-pub(super) fn choose_restore(
-    newest: &[Part],
-    candidates: &Candidates<'_>,
-    records: &[ArchiveRecord],
-    options: &AuditOptions,
-    details: &dyn Details,
-) -> RestoreChoice {
-    let mut fit = Fit { records, options, details, registries: BTreeMap::new() };
+pub(super) fn choose_restore(newest: &[Part], candidates: &Candidates<'_>, fit: &mut Fit<'_>) -> RestoreChoice {
     if candidates.are_sound(newest) && fit.accepts(newest) {
         // Even if these backups are too old or have warnings, there are no better ones.
         return RestoreChoice { earlier: None, to_restore: newest.to_vec() };
     }
 
-    let earlier = candidates.sound_sets().find(|set| fit.accepts(set));
+    let sound = candidates.sound();
+    let earlier =
+        sound.times_before(None).filter_map(|time| Some(sound.set_at(time)?.parts)).find(|set| fit.accepts(set));
     // One missing or damaged part is no reason to restore older backups of the other parts.
     let best = candidates.best_restorable();
     let to_restore = match &earlier {
         _ if fit.accepts(&best) => best,
         Some(earlier) => earlier.clone(),
-        None => keep_first_cluster(best, records),
+        None => keep_first_cluster(best, fit.records),
     };
     RestoreChoice { earlier, to_restore }
 }
 
 /// Says whether archives that have passed one by one can be restored together.
-struct Fit<'a> {
+pub(super) struct Fit<'a> {
     records: &'a [ArchiveRecord],
     options: &'a AuditOptions,
     details: &'a dyn Details,
@@ -54,8 +49,12 @@ struct Fit<'a> {
     registries: BTreeMap<Vec<Option<usize>>, bool>,
 }
 
-impl Fit<'_> {
-    fn accepts(&mut self, parts: &[Part]) -> bool {
+impl<'a> Fit<'a> {
+    pub(super) fn new(records: &'a [ArchiveRecord], options: &'a AuditOptions, details: &'a dyn Details) -> Self {
+        Self { records, options, details, registries: BTreeMap::new() }
+    }
+
+    pub(super) fn accepts(&mut self, parts: &[Part]) -> bool {
         let may_mix = self.options.severities.get(&code::AUDIT_OTHER_CLUSTER).is_some_and(|set| set < Severity::Error);
         if !may_mix && keep_first_cluster(parts.to_vec(), self.records).len() < parts.len() {
             return false;

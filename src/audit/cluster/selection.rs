@@ -20,9 +20,6 @@ use crate::options::AuditOptions;
 use crate::part::{Part, PartStatus};
 use crate::series::{MAX_RUN_DURATION, Series, is_in_future};
 
-/// The maximum number of earlier sets to try, so that thousands of archives cause no noticeable delay.
-const MAX_EARLIER_SETS: usize = 1000;
-
 /// The existing archives of one cluster, from which backup sets are chosen.
 pub(super) struct Candidates<'a> {
     records: &'a [ArchiveRecord],
@@ -50,7 +47,71 @@ struct Candidate {
     is_timeless: bool,
     /// Whether a restore should avoid it even if it passes, for example because it has shrunk.
     is_doubtful: bool,
+    /// Whether it can belong to a restore point.
+    is_ready: bool,
     rank: Rank,
+}
+
+/// The archives from which complete sets are formed.
+pub(super) struct Pool<'a> {
+    candidates: &'a Candidates<'a>,
+    /// The dated archives of each part, oldest first.
+    dated: Vec<Vec<Candidate>>,
+    timeless: Vec<Candidate>,
+    /// The distinct times of the dated archives, oldest first.
+    times: Vec<Timestamp>,
+}
+
+/// A complete set, with the times of its oldest and its newest dated archive.
+pub(super) struct DatedSet {
+    pub(super) parts: Vec<Part>,
+    pub(super) oldest: Timestamp,
+    pub(super) newest: Timestamp,
+}
+
+impl DatedSet {
+    pub(super) fn span(&self) -> SignedDuration {
+        self.newest.duration_since(self.oldest)
+    }
+}
+
+impl<'a> Pool<'a> {
+    fn new(candidates: &'a Candidates<'a>, archives: impl Iterator<Item = Candidate>) -> Self {
+        let (timeless, mut all): (Vec<_>, Vec<_>) = archives.partition(|archive| archive.is_timeless);
+        all.sort_by_key(|archive| archive.taken);
+        let mut times: Vec<Timestamp> = all.iter().map(|archive| archive.taken).collect();
+        times.dedup();
+        let of_kind = |kind: &PartKind| all.iter().filter(|archive| archive.kind == *kind).copied().collect();
+        Self { candidates, dated: candidates.kinds.iter().map(of_kind).collect(), timeless, times }
+    }
+
+    /// Returns the times of the archives before `end`, newest first.
+    pub(super) fn times_before(&self, end: Option<Timestamp>) -> impl Iterator<Item = Timestamp> {
+        let count = self.times.partition_point(|time| end.is_none_or(|end| *time < end));
+        self.times[..count].iter().rev().copied()
+    }
+
+    /// Returns the newest set that the archives up to `time` form, if it is complete.
+    pub(super) fn set_at(&self, time: Timestamp) -> Option<DatedSet> {
+        let up_to_time = |archives: &Vec<Candidate>| archives.partition_point(|archive| archive.taken <= time);
+        let earlier: Vec<&[Candidate]> = self.dated.iter().map(|archives| &archives[..up_to_time(archives)]).collect();
+        let last_stated = earlier.iter().filter_map(|archives| archives.iter().rfind(|archive| archive.is_stated));
+        let newest = last_stated.map(|archive| archive.taken).max().unwrap_or(time);
+
+        // Only the archives near that time can belong to the set, and a year has thousands of others.
+        let mut near = self.timeless.clone();
+        for archives in earlier {
+            near.extend(archives.iter().rev().take_while(|archive| self.candidates.is_near(archive, newest)));
+        }
+        let parts = self.candidates.set_of(&near);
+        if parts.iter().any(|part| part.status != PartStatus::Present) {
+            return None;
+        }
+
+        near.retain(|archive| !archive.is_timeless && parts.iter().any(|part| part.archive == Some(archive.index)));
+        let times = || near.iter().map(|archive| archive.taken.min(newest));
+        Some(DatedSet { oldest: times().min()?, newest: times().max()?, parts })
+    }
 }
 
 /// The sort key of an archive within its part, which is highest for the best one.
@@ -102,6 +163,8 @@ impl<'a> Candidates<'a> {
             let is_stated = record.stated_time().is_some();
             let taken = if is_stated { backup.start() } else { record.taken() };
             let is_newest_of_leading = is_leading && newest == Some(index);
+            let is_timeless = part.is_timeless && is_newest_of_leading;
+            let is_in_time = is_timeless || backup.is_before(self.options.before);
             self.archives.push(Candidate {
                 index,
                 kind: part.kind,
@@ -110,7 +173,8 @@ impl<'a> Candidates<'a> {
                 sequence: record.receipt.as_ref().map(|receipt| receipt.sequence),
                 is_stated,
                 is_in_future: is_in_future(backup, self.options),
-                is_timeless: part.is_timeless && is_newest_of_leading,
+                is_timeless,
+                is_ready: is_in_time && series.ready.binary_search(&position).is_ok(),
                 is_doubtful: series.doubtful.contains(&index) || standing == Some(SpareRole::Retired),
                 rank: Rank { is_newest_of_leading, time: backup.start(), is_leading, position },
             });
@@ -162,19 +226,21 @@ impl<'a> Candidates<'a> {
         self.kinds.iter().filter_map(best).map(Candidate::as_part).collect()
     }
 
-    /// Returns the sets in which every archive is sound, newest first.
-    pub(super) fn sound_sets(&self) -> impl Iterator<Item = Vec<Part>> {
-        let mut sound = self.archives.clone();
-        sound.retain(|archive| archive.has_passed() && !archive.is_doubtful);
-        let mut times: Vec<Timestamp> = sound.iter().map(|archive| archive.taken).collect();
-        times.sort_unstable_by_key(|time| Reverse(*time));
-        times.dedup();
+    /// Returns the archives that a restore would use without hesitation.
+    pub(super) fn sound(&self) -> Pool<'_> {
+        Pool::new(self, self.archives.iter().copied().filter(|archive| archive.has_passed() && !archive.is_doubtful))
+    }
 
-        let sets = times.into_iter().take(MAX_EARLIER_SETS).map(move |time| {
-            sound.retain(|archive| archive.taken <= time || archive.is_timeless);
-            self.set_of(&sound)
-        });
-        sets.filter(|parts| parts.iter().all(|part| part.status == PartStatus::Present))
+    /// Returns the archives that can belong to a restore point. Their certificates may have expired since.
+    pub(super) fn ready(&self) -> Pool<'_> {
+        let ready = self.archives.iter().filter(|archive| archive.is_ready && !archive.is_doubtful);
+        Pool::new(self, ready.map(|archive| Candidate { status: PartStatus::Present, ..*archive }))
+    }
+
+    /// Returns the parts with the archives at these record indexes.
+    pub(super) fn parts_of(&self, indexes: &[usize]) -> Vec<Part> {
+        let candidate = |index: &usize| self.archives.iter().find(|archive| archive.index == *index);
+        indexes.iter().filter_map(candidate).map(Candidate::as_part).collect()
     }
 
     /// Returns the newest set that these archives form.

@@ -5,12 +5,14 @@ use std::collections::BTreeSet;
 use jiff::Timestamp;
 use veritar_core::code::{self, Severity};
 use veritar_core::known::recorded;
-use veritar_core::{Finding, escaped_short};
+use veritar_core::{CertificateTime, Finding, escaped_short};
 use veritar_history::cluster::{AuditedArchive as _, PartKind};
 use veritar_history::document::{ArchiveRecord, Overall};
 use veritar_steps::{ClusterRestore, RestoreTarget, Step, UserOptions, flaws, rescue};
 
+use crate::before::Cutoff;
 use crate::part::Part;
+use crate::points::{RestorePoint, end_of_set};
 use crate::readiness::Readiness;
 use crate::record::{RestoreLoss, describe_flaws, offer_flawed};
 
@@ -36,6 +38,12 @@ pub struct BackupSet {
     /// passed and fit together. Otherwise they are the `earlier` set or the best archive of each part, which may be
     /// flawed.
     pub to_restore: Vec<Part>,
+    /// The restore points, oldest first.
+    pub(crate) points: Vec<RestorePoint>,
+    /// Whether the audit is about a time before which there is no point.
+    pub lacks_asked_point: bool,
+    /// The backups after the last point, if the audit is about an earlier time.
+    pub(crate) cutoff: Cutoff,
     /// The record indexes of the intact archives that a restore avoids, such as those that have shrunk.
     pub(super) avoided: BTreeSet<usize>,
     /// The newest backup of each part whose leading series ends with a failure. `parts` may have an earlier one.
@@ -77,6 +85,11 @@ impl BackupSet {
         (taken().min(), taken().max())
     }
 
+    /// Returns the time after which a certificate prevents the restore of [`Self::to_restore`].
+    pub fn restorable_until(&self, records: &[ArchiveRecord]) -> Option<CertificateTime> {
+        end_of_set(self.to_restore.iter().filter_map(|part| part.archive), records)
+    }
+
     /// Returns the steps that restore this set if it is ready, and otherwise those for the `earlier` set. The list is
     /// empty if that set is needed but does not exist.
     pub fn steps(&self, records: &[ArchiveRecord]) -> Vec<Step> {
@@ -108,6 +121,9 @@ impl BackupSet {
     /// Describes the data that a restore would lose. The list is empty if the set is ready and no newer backup has
     /// failed.
     pub fn losses(&self, records: &[ArchiveRecord]) -> Vec<String> {
+        if self.lacks_asked_point {
+            return Vec::new();
+        }
         self.parts.iter().filter_map(|part| self.loss(part, records)).collect()
     }
 

@@ -178,6 +178,8 @@ impl<'a> AuditRun<'a> {
             Ok(report) => archive_record(report, Some(time)),
             Err(error) => unread_record(archive, error, time),
         };
+        // Each audit judges the certificates for its own date, so that the result can be reused.
+        record.forget_expiry();
         if let Some(results) = &self.results {
             results.store(archive, &mut record);
         }

@@ -8,7 +8,8 @@ use veritar_history::document::ArchiveRecord;
 use veritar_report::{Detail, TextWriter, usual_rows, write_headline, write_message, write_short_explanation};
 
 use super::parts::{status_word, write_parts};
-use super::text::{AuditTextOptions, write_header, write_restore_losses};
+use super::text::{AuditTextOptions, write_header, write_points, write_restore_losses};
+use crate::assessment::Audit;
 use crate::cluster::BackupSet;
 use crate::part::{Part, PartStatus};
 
@@ -19,6 +20,7 @@ const MAX_ROWS: usize = 20;
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 enum Extent {
     Everything,
+    WithoutPoints,
     WithoutWarnings,
     /// The table still shows the times of the archives to restore.
     WithoutLosses,
@@ -26,8 +28,9 @@ enum Extent {
 }
 
 /// The forms of the report, beginning with the longest.
-const FORMS: [(Extent, Detail); 7] = [
+const FORMS: [(Extent, Detail); 8] = [
     (Extent::Everything, Detail::Everything),
+    (Extent::WithoutPoints, Detail::Everything),
     (Extent::WithoutWarnings, Detail::ShortFix),
     (Extent::WithoutLosses, Detail::ShortFix),
     (Extent::WithoutLosses, Detail::OnlyCause),
@@ -39,10 +42,11 @@ const FORMS: [(Extent, Detail); 7] = [
 pub(super) fn write_failed_cluster(
     out: &mut dyn TextWriter,
     set: &BackupSet,
+    audit: &Audit,
     records: &[ArchiveRecord],
     options: AuditTextOptions,
 ) -> io::Result<()> {
-    let report = FailedCluster { set, records, options };
+    let report = FailedCluster { set, audit, records, options };
     for (extent, detail) in FORMS {
         if usual_rows(|out| report.write(out, extent, detail))? <= MAX_ROWS {
             return report.write(out, extent, detail);
@@ -53,15 +57,19 @@ pub(super) fn write_failed_cluster(
 
 struct FailedCluster<'a> {
     set: &'a BackupSet,
+    audit: &'a Audit,
     records: &'a [ArchiveRecord],
     options: AuditTextOptions,
 }
 
 impl FailedCluster<'_> {
     fn write(&self, out: &mut dyn TextWriter, extent: Extent, detail: Detail) -> io::Result<()> {
-        let Self { set, records, options } = *self;
+        let Self { set, audit, records, options } = *self;
         write_header(out, None, set, records)?;
         write_parts(out, set, &newest_parts(set), records, true)?;
+        if extent < Extent::WithoutPoints {
+            write_points(out, set, audit, records)?;
+        }
 
         let causes = causes(set);
         let shown = if extent < Extent::WithoutOtherErrors { causes.len() } else { 1 };
@@ -104,6 +112,9 @@ impl FailedCluster<'_> {
 
 /// Returns the parts of the set, but with the newest backup in place of a good one if the newest has failed.
 fn newest_parts(set: &BackupSet) -> Vec<Part> {
+    if set.lacks_asked_point {
+        return Vec::new();
+    }
     let mut parts = set.parts.clone();
     for part in parts.iter_mut().filter(|part| part.status == PartStatus::Present) {
         if let Some(failure) = set.newest_failures.iter().find(|failure| failure.kind == part.kind) {

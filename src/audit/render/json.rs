@@ -4,6 +4,7 @@
 //!
 //! The doc comments of the types that derive `JsonSchema` become the descriptions in the published schema.
 
+use jiff::Timestamp;
 use schemars::JsonSchema;
 use serde::ser::{Error as _, SerializeSeq as _};
 use serde::{Deserialize, Serialize, Serializer};
@@ -12,6 +13,7 @@ use veritar_history::cluster::{AuditedArchive as _, PartKind};
 use veritar_history::document::{ArchiveRecord, Finding, Overall, Rank, Tool, Unverified};
 use veritar_steps::{DatabaseNames, Step};
 
+use super::points::PointsDocument;
 use super::series_json::SeriesDocument;
 use crate::assessment::Audit;
 use crate::packed::PackedRecords;
@@ -25,6 +27,10 @@ pub struct AuditDocument<'a> {
     tool: Tool,
     /// `ready`, `not-ready` or `undecided`.
     verdict: &'static str,
+    /// The time in `--before` (RFC 3339). The report then leaves out the backups after the last restore point before it.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    #[schemars(with = "Option<String>")]
+    before: Option<Timestamp>,
     /// The backup set of each cluster.
     sets: Vec<BackupSet<'a>>,
     /// The series of backups that belong to no cluster.
@@ -136,7 +142,8 @@ pub fn audit_document<'a>(audit: &'a Audit, records: &'a [ArchiveRecord], has_bl
         schema: 1,
         tool: Tool::default(),
         verdict: audit.verdict.as_str(),
-        sets: audit.sets.iter().map(|set| BackupSet::of(set, records)).collect(),
+        before: audit.options.before,
+        sets: audit.sets.iter().map(|set| BackupSet::of(set, records, audit.options.restore_time)).collect(),
         series: audit
             .series
             .listed
@@ -191,6 +198,8 @@ struct BackupSet<'a> {
     /// The data that a restore of `to_restore` would lose.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     losses: Vec<String>,
+    #[serde(flatten)]
+    points: PointsDocument<'a>,
     /// All backups of the cluster, the oldest first.
     history: Vec<Backup<'a>>,
 }
@@ -263,7 +272,7 @@ struct Part<'a> {
 }
 
 impl<'a> BackupSet<'a> {
-    fn of(set: &'a crate::cluster::BackupSet, records: &'a [ArchiveRecord]) -> Self {
+    fn of(set: &'a crate::cluster::BackupSet, records: &'a [ArchiveRecord], now: Timestamp) -> Self {
         let (from, to) = set.period(records);
         let part = |part: &crate::part::Part| Part::of(part, records);
         let steps = |steps: Vec<Step>| steps.into_iter().map(RestoreStep::from).collect();
@@ -281,6 +290,7 @@ impl<'a> BackupSet<'a> {
             steps: steps(set.steps(records)),
             lossy_steps: if set.verdict == Readiness::Ready { Vec::new() } else { steps(set.lossy_steps(records)) },
             losses: set.losses(records),
+            points: PointsDocument::of_set(set, records, now),
             history: set.history.iter().filter_map(|index| records.get(*index)).map(Backup::of).collect(),
         }
     }

@@ -3,6 +3,8 @@
 mod failed_cluster;
 mod json;
 mod parts;
+mod points;
+mod rows;
 mod series_text;
 mod series_json;
 mod text;
@@ -14,6 +16,7 @@ use crate::readiness::Readiness;
 
 pub(crate) use json::AuditDocument;
 pub use json::{RestoreStep, audit_document};
+pub use rows::AuditRows;
 pub use text::{
     AuditTextOptions, write_audit, write_audit_with, write_audited_archives, write_restore_losses, write_restore_step,
 };

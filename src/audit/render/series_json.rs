@@ -9,6 +9,7 @@ use veritar_history::document::{ArchiveRecord, Finding, Overall};
 use veritar_steps::DatabaseNames;
 
 use super::RestoreStep;
+use super::points::PointsDocument;
 use crate::assessment::Audit;
 use crate::series::{Backup, Condition, Series, SeriesContents};
 
@@ -62,6 +63,8 @@ pub(crate) struct SeriesDocument<'a> {
     lost_items: &'a [Loss],
     #[serde(skip_serializing_if = "Option::is_none")]
     contents: Option<&'a SeriesContents>,
+    #[serde(flatten)]
+    points: PointsDocument<'a>,
     /// All backups of the series, the oldest first.
     history: Vec<SeriesBackup<'a>>,
 }
@@ -88,7 +91,12 @@ struct SeriesBackup<'a> {
 }
 
 impl<'a> SeriesDocument<'a> {
-    pub(crate) fn of(series: &'a Series, audit: &Audit, records: &[ArchiveRecord], names: &mut DatabaseNames) -> Self {
+    pub(crate) fn of(
+        series: &'a Series,
+        audit: &Audit,
+        records: &'a [ArchiveRecord],
+        names: &mut DatabaseNames,
+    ) -> Self {
         let now = audit.options.restore_time;
         Self {
             name: &series.name,
@@ -108,17 +116,18 @@ impl<'a> SeriesDocument<'a> {
             steps: series.steps(records, &audit.options.series, names).into_iter().map(RestoreStep::from).collect(),
             lost_items: &series.losses,
             contents: series.contents.as_ref(),
-            history: series.backups.iter().map(SeriesBackup::of).collect(),
+            points: PointsDocument::of_series(series, records, now),
+            history: series.backups.iter().map(|backup| SeriesBackup::of(backup, series)).collect(),
         }
     }
 }
 
 impl<'a> SeriesBackup<'a> {
-    fn of(backup: &'a Backup) -> Self {
+    fn of(backup: &'a Backup, series: &Series) -> Self {
         Self {
             archive: &backup.path,
             verdict: match backup.condition {
-                Condition::Intact if backup.passes() => Overall::Pass,
+                Condition::Intact if series.has_passed(backup) => Overall::Pass,
                 Condition::Intact | Condition::Failed(_) => Overall::Fail,
                 Condition::Unchecked(_) => Overall::Inconclusive,
             },

@@ -10,6 +10,7 @@ use veritar_history::document::{ArchiveRecord, Overall};
 use veritar_report::{GREEN, RED, TextWriter, YELLOW, explain_finding, write_message};
 use veritar_steps::DatabaseNames;
 
+use super::points::PointSummary;
 use super::{AuditTextOptions, Explained, styled, word, write_restore_step};
 use crate::alarms::warns_of_loss;
 use crate::assessment::Audit;
@@ -37,6 +38,9 @@ pub(crate) fn write_series(
     let mut explained = Explained::new();
     for series in &shown {
         write_status(out, series, audit, records)?;
+        if !options.is_quiet && !series.ready.is_empty() {
+            out.prose("  ", &PointSummary::of_series(series, records, audit.options.restore_time).describe())?;
+        }
         write_findings(out, series, options, &mut explained)?;
         if let Some(draft) = &series.draft {
             out.prose("  ", "To state what you expect, adjust this table and add it to /etc/veritar/veritar.toml:")?;

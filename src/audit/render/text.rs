@@ -11,6 +11,7 @@ use veritar_history::cluster::AuditedArchive as _;
 use veritar_history::document::{ArchiveRecord, Unverified};
 use veritar_report::{DIMMED, GREEN, RED, TextWriter, YELLOW, explain_finding, write_message};
 
+use super::points::PointSummary;
 use super::series_text::write_series;
 use crate::alarms::warns_of_loss;
 use crate::assessment::Audit;
@@ -83,9 +84,9 @@ pub fn write_audit_with(
         [] => {}
         sets if options.is_quiet && sets.iter().all(|set| set.verdict == Readiness::Ready && !set.has_alarm()) => {}
         [set] if set.verdict != Readiness::Ready && options.is_brief(out) => {
-            write_failed_cluster(out, set, records, options)?;
+            write_failed_cluster(out, set, audit, records, options)?;
         }
-        [set] => write_only_cluster(out, set, records, options)?,
+        [set] => write_only_cluster(out, set, audit, records, options)?,
         _ => write_clusters(out, audit, records, options)?,
     }
     write_series(out, audit, records, options)?;
@@ -97,6 +98,7 @@ pub fn write_audit_with(
     write_unidentified(out, audit, records)?;
     if !options.is_quiet {
         write_ignored(out, audit)?;
+        write_later_archives(out, audit)?;
     }
 
     if options.has_audit_hints && !options.is_quiet {
@@ -129,13 +131,18 @@ fn describe_age(set: &BackupSet, audit: &Audit, records: &[ArchiveRecord]) -> Op
     let (oldest, newest) = set.period(records);
     let seconds = audit.options.restore_time.duration_since(oldest?).as_secs();
     let subject = if oldest == newest { "its backup" } else { "the backup of its oldest part" };
-    (seconds >= 0).then(|| format!("{subject} is {} old", human_duration(seconds)))
+    let age = human_duration(seconds);
+    (seconds >= 0).then(|| match audit.options.before {
+        Some(_) => format!("{subject} was {age} old at that time"),
+        None => format!("{subject} is {age} old"),
+    })
 }
 
 /// Writes the parts, errors, restore steps and warnings of the only cluster of an audit.
 fn write_only_cluster(
     out: &mut dyn TextWriter,
     set: &BackupSet,
+    audit: &Audit,
     records: &[ArchiveRecord],
     options: AuditTextOptions,
 ) -> io::Result<()> {
@@ -144,6 +151,7 @@ fn write_only_cluster(
     let verdict = if out.is_short() { None } else { Some(set.verdict) };
     write_header(out, verdict, set, records)?;
     write_set(out, set, records, &mut explained)?;
+    write_points(out, set, audit, records)?;
     writeln!(out)?;
 
     let can_restore = !set.to_restore.is_empty();
@@ -190,6 +198,9 @@ fn write_clusters(
         if set.verdict != Readiness::Ready {
             write_set(out, set, records, &mut explained)?;
         }
+        if !options.is_quiet {
+            write_points(out, set, audit, records)?;
+        }
         // `write_set` has printed the errors.
         let mut alarms = set.alarms().filter(|alarm| alarm.severity != Severity::Error);
         alarms.try_for_each(|alarm| write_message(out, alarm))?;
@@ -200,6 +211,24 @@ fn write_clusters(
         writeln!(out, "To leave out a cluster that no longer exists: --ignore-cluster ID")?;
     }
     writeln!(out)
+}
+
+pub(super) fn write_points(
+    out: &mut dyn TextWriter,
+    set: &BackupSet,
+    audit: &Audit,
+    records: &[ArchiveRecord],
+) -> io::Result<()> {
+    if set.points.is_empty() {
+        return Ok(());
+    }
+    out.prose("  ", &PointSummary::of_set(set, records, audit.options.restore_time).describe())
+}
+
+fn write_later_archives(out: &mut dyn TextWriter, audit: &Audit) -> io::Result<()> {
+    let Some(before) = audit.options.before.filter(|_| audit.later_archives > 0) else { return Ok(()) };
+    let later = counted_as(audit.later_archives, "later archive was", "later archives were");
+    out.prose("", &format!("This is the last point before {}; {later} ignored.", before.strftime(TIME_FORMAT)))
 }
 
 /// Writes the clusters that were left out.

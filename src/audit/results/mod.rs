@@ -55,7 +55,7 @@ pub(crate) use gone::GoneBackups;
 pub use inputs::{JOB_FILES, ReadSettings};
 pub use partition::Partition;
 
-/// After this time, an archive is verified again, because storage can decay and certificates expire.
+/// After this time, an archive is verified again, because storage can decay.
 const MAX_AGE: SignedDuration = SignedDuration::from_hours(7 * 24);
 
 /// The runs that share an audit are assumed to finish within this time, so a younger entry belongs to the same audit.

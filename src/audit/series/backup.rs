@@ -4,7 +4,7 @@ use jiff::Timestamp;
 use tracing::debug;
 use veritar_core::code::{self, Severity};
 use veritar_core::known::recorded;
-use veritar_core::{Area, Container, FindingKind, base_name_str, escaped_short, parent_path_str};
+use veritar_core::{Area, Container, FindingKind, Policy, base_name_str, escaped_short, parent_path_str};
 use veritar_history::cluster::{AuditedArchive as _, PartKind, doubts_only_completeness, irregular_end};
 use veritar_history::document::{ArchiveRecord, ChainPosition, Finding, Overall};
 use veritar_history::{BackupSize, BackupTime, SeriesPosition, TimeSource, date_in};
@@ -76,6 +76,12 @@ pub(crate) struct Breach {
     /// The path of the archive that has it.
     pub(crate) path: String,
     pub(crate) error: Finding,
+}
+
+impl Breach {
+    pub(super) fn is_expiry(&self) -> bool {
+        self.error.policy == Some(Policy::Expiry)
+    }
 }
 
 /// The result of verifying a backup, without policy.
@@ -287,6 +293,16 @@ impl Backup {
         self.condition == Condition::Intact && self.breach.as_ref().is_none_or(|breach| breach.path != self.path)
     }
 
+    /// Whether it is intact, and its chain has no error from policy but a certificate that has expired since.
+    pub(crate) fn passes_on_own_day(&self) -> bool {
+        self.condition == Condition::Intact && self.breach.as_ref().is_none_or(Breach::is_expiry)
+    }
+
+    /// Whether it was certainly made before `time`, if there is such a limit.
+    pub(crate) fn is_before(&self, time: Option<Timestamp>) -> bool {
+        time.is_none_or(|time| self.time.is_some_and(|own| own.end < time))
+    }
+
     /// Returns the name of the archive that this one builds on, if tar's snapshot file or a label has shown it.
     pub(crate) fn confirmed_base(&self) -> Option<&str> {
         let recorded = self.chain.as_ref().filter(|chain| chain.is_confirmed).and_then(|chain| chain.builds_on.last());
@@ -407,7 +423,9 @@ fn add_breaches(backups: &mut [Backup], records: &[Option<&ArchiveRecord>]) {
     for position in 0..backups.len() {
         let links = std::iter::successors(Some(position), |link| backups[*link].predecessor);
         let chain: Vec<&ArchiveRecord> = links.filter_map(|link| records[link]).collect();
-        let first = problems_of_chain(&chain).into_iter().find(|(_, finding)| is_breach(finding));
+        let breaches = problems_of_chain(&chain).into_iter().filter(|(_, finding)| is_breach(finding));
+        // An expiry must not hide an error that the backup had from the start.
+        let first = breaches.min_by_key(|(_, finding)| finding.policy == Some(Policy::Expiry));
         backups[position].breach =
             first.map(|(record, error)| Breach { path: record.path().to_owned(), error: error.clone() });
     }

@@ -109,7 +109,7 @@ fn dispensable_in(
     let losses_without = |left_out: &BTreeSet<usize>| {
         let kept = intact.iter().filter_map(|backup| Some((backup.record?, backup.start())));
         let kept: Vec<_> = kept.filter(|(index, _)| !left_out.contains(index)).collect();
-        losses::find(&kept, records, censuses, &choices)
+        losses::find(&kept, records, censuses, &choices, &|_| false).losses
     };
     let losses = losses_without(&BTreeSet::new());
     for loss in &losses {

@@ -14,7 +14,7 @@ use crate::record::{RestoreLoss, describe_flaws, offer_flawed};
 impl Series {
     /// Returns the archives that the steps restore. If no backup passes, they are the newest chain without damage.
     pub(super) fn best_chain(&self) -> Vec<&Backup> {
-        if !self.to_restore.is_empty() || self.is_of_cluster {
+        if !self.to_restore.is_empty() || self.is_of_cluster || self.lacks_asked_point {
             return self.restored().collect();
         }
         if let Some(chain) = self.restorable_chains().find(|chain| begins_with_full_backup(chain)) {
@@ -31,7 +31,7 @@ impl Series {
 
     /// Describes what a restore loses. Returns `None` if the series is ready, or if that cannot be said.
     pub(crate) fn loss(&self, records: &[ArchiveRecord], options: &AuditOptions) -> Option<String> {
-        if self.backups.is_empty() {
+        if self.backups.is_empty() || self.lacks_asked_point {
             return None;
         }
         let chain = self.best_chain();

@@ -32,6 +32,7 @@ mod last_resort;
 mod mounts;
 mod newest;
 mod parts;
+mod points;
 mod runs;
 mod series_details;
 mod series_finding;
@@ -177,6 +178,10 @@ pub struct Series {
     pub(crate) backups: Vec<Backup>,
     /// The positions in `backups` of the archives to restore. There are several if the last one is incremental.
     pub(crate) to_restore: Vec<usize>,
+    /// The positions in `backups` of the backups that are ready, oldest first.
+    pub(crate) ready: Vec<usize>,
+    /// Whether the audit is about a time before which there is no point.
+    pub lacks_asked_point: bool,
     /// The part of a cluster that the series was checked as.
     part: Option<PartKind>,
     /// The record indexes of that part's archives that a restore should avoid, even if they pass.
@@ -212,6 +217,8 @@ impl Series {
             label: String::new(),
             backups: Vec::new(),
             to_restore: Vec::new(),
+            ready: Vec::new(),
+            lacks_asked_point: false,
             part: None,
             doubtful: BTreeSet::new(),
             is_of_cluster: false,
@@ -501,8 +508,9 @@ impl<'a> AllSeries<'a> {
         let skipped = self.observed.skipped.iter().map(|file| &file.path);
         audit.other_files = skipped.filter(|path| !in_series.contains(path.as_str())).cloned().collect();
 
-        let backups = audit.counted().iter().flat_map(|series| &series.backups);
-        audit.accepted = backups.filter(|backup| backup.passes()).filter_map(|backup| backup.record).collect();
+        let passed =
+            audit.counted().iter().flat_map(|series| series.backups.iter().filter(|own| series.has_passed(own)));
+        audit.accepted = passed.filter_map(|backup| backup.record).collect();
         for (alias, original) in aliases {
             if audit.accepted.contains(&original) {
                 audit.accepted.insert(alias);

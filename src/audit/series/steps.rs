@@ -14,7 +14,7 @@ use crate::options::SeriesOptions;
 
 impl Series {
     /// Returns `last` and the backups that it builds on, oldest first.
-    pub(super) fn chain_to<'s>(&'s self, last: Option<&'s Backup>) -> Vec<&'s Backup> {
+    pub(crate) fn chain_to<'s>(&'s self, last: Option<&'s Backup>) -> Vec<&'s Backup> {
         let mut chain: Vec<_> = std::iter::successors(last, |backup| self.backups.get(backup.predecessor?)).collect();
         chain.reverse();
         chain

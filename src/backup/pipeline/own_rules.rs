@@ -6,7 +6,8 @@ use veritar_history::document::Receipt;
 use veritar_verify::{Outcome, UnusedRuleFiles, Verdict, VerifyOptions};
 
 /// Healthy jobs can have these warnings, so their backups are published even with `--fail-on warning`.
-const NEVER_REJECTING: [&Code; 6] = [
+const NEVER_REJECTING: [&Code; 7] = [
+    &code::CERTIFICATE_EXPIRES_SOON,
     &code::LIMIT_ITEMS,
     &code::LIMIT_SKIPPED,
     &code::RULE_EMPTY,

@@ -135,6 +135,7 @@ impl RecordRun for Receipt {
             // A receipt is not encrypted.
             outcome.facts.census = None;
             outcome.facts.paths = None;
+            outcome.certificates.clear();
             if let Some(listing) = &mut outcome.facts.listing {
                 listing.forget_names();
             }

@@ -4,7 +4,7 @@ use std::path::{Path, PathBuf};
 use std::time::Duration;
 
 use clap::{Args as ClapArgs, ValueEnum, ValueHint};
-use jiff::SignedDuration;
+use jiff::{SignedDuration, Timestamp};
 use veritar_audit::{AuditOptions, PartKind, Partition, UserOptions, options_to_repeat};
 use veritar_core::shell_quoted;
 use veritar_history::{SeriesTable, SeriesTables};
@@ -16,7 +16,7 @@ use super::archive_path::path_parser;
 use super::secrets::only_passphrase_file;
 use super::selection::SelectionArgs;
 use super::values::{duration, parse_partition};
-use super::{CheckArgs, ItemArgs, ReadArgs, ReportArgs, SearchArgs};
+use super::{CheckArgs, ItemArgs, ReadArgs, ReportArgs, SearchArgs, time_range};
 use crate::cli::terminal::exit::CliError;
 
 const EXAMPLES: &str = "\
@@ -25,6 +25,8 @@ Examples:
   veritar audit /backups --passphrase-file pw
   # Check every night, and read only the archives that are new
   veritar audit /backups --max-age 30h --results /var/lib/veritar --no-steps
+  # Find the last backups before an incident
+  veritar audit /backups --before '2027-03-01 09:00'
 
 Exit codes: 0 ready, 1 not ready, 3 undecided, 4 if an archive or a stored
 result could not be read.";
@@ -192,6 +194,8 @@ pub(crate) struct Audit {
     /// are valid on that date, and how old the backups are by then. The default is now.
     #[arg(long, value_name = "DATE", help_heading = "Requirements", hide_short_help = true)]
     pub(crate) at: Option<String>,
+    #[command(flatten)]
+    pub(crate) before: BeforeArgs,
     /// Omit the restore steps
     ///
     /// Only the text report omits the steps. JSON and HTML reports always contain the steps.
@@ -210,6 +214,23 @@ pub(crate) struct Audit {
     pub(crate) items: ItemArgs,
     #[command(flatten)]
     pub(crate) reading: ReadArgs,
+}
+
+#[derive(Debug, ClapArgs)]
+pub(crate) struct BeforeArgs {
+    /// Use the last restore point before this time
+    ///
+    /// A restore point is a backup that is ready, or a complete set of such backups of a cluster. veritar ignores all
+    /// later backups. Give a time such as 2027-03-01T08:00:00Z or '2027-03-01 09:00', or a date, which means the start
+    /// of that day. Without a zone, the time is local.
+    #[arg(id = "before", long = "before", value_name = "TIME", value_parser = parse_before)]
+    pub(crate) time: Option<Timestamp>,
+}
+
+fn parse_before(typed: &str) -> Result<Timestamp, &'static str> {
+    time_range::parse(typed, &time_range::local_zone())
+        .map(|range| range.earliest)
+        .ok_or("give a time such as 2027-03-01T08:00:00Z or '2027-03-01 09:00', a date, or @SECONDS")
 }
 
 #[derive(Debug, ClapArgs)]
@@ -271,6 +292,7 @@ pub(crate) fn checks_of_archives(args: &Audit) -> CheckArgs {
 pub(crate) fn audit_options(args: &Audit, verifying: &VerifyOptions) -> Result<AuditOptions, CliError> {
     let to_signed = |duration| SignedDuration::try_from(duration).unwrap_or(SignedDuration::MAX);
     let mut options = AuditOptions::for_verification(verifying);
+    options.before = args.before.time;
     options.max_age = args.max_age.map(to_signed);
     options.max_distance = args.max_distance.map_or(options.max_distance, to_signed);
     if !args.rehearsals.is_empty() {

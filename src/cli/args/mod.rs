@@ -411,6 +411,29 @@ impl ReportFormat {
     }
 }
 
+/// Formats of the result of a backup.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, ValueEnum)]
+pub(crate) enum BackupFormat {
+    /// The short report on a terminal, and otherwise the full one
+    Text,
+    /// The short report, for logs
+    Short,
+    /// One JSON document
+    Json,
+    /// The same document on one line
+    Jsonl,
+}
+
+impl BackupFormat {
+    pub(crate) fn is_text(self) -> bool {
+        matches!(self, Self::Text | Self::Short)
+    }
+
+    pub(crate) fn json_layout(self) -> JsonLayout {
+        if self == Self::Jsonl { JsonLayout::OneLine } else { JsonLayout::Indented }
+    }
+}
+
 /// Formats of verdicts on archives and clusters.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, ValueEnum)]
 pub(crate) enum VerdictFormat {

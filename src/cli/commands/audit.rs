@@ -6,17 +6,15 @@ use std::sync::Arc;
 
 use jiff::Timestamp;
 use veritar_audit::{
-    Audit, AuditRun, AuditSources, AuditTextOptions, AuditedBackups, BackupCollection, HeldLists, PackedRecords,
-    Readiness, Rehearsals, Results, Role, Series, audit_document, may_change_on_retry, write_audit, write_audit_with,
-    write_audited_archives,
+    Audit, AuditRows, AuditRun, AuditSources, AuditTextOptions, AuditedBackups, BackupCollection, HeldLists,
+    PackedRecords, Readiness, Rehearsals, Results, Role, Series, audit_document, may_change_on_retry, write_audit,
+    write_audit_with, write_audited_archives,
 };
 use veritar_core::{KnownSecrets, escaped};
 use veritar_history::SeriesTables;
-use veritar_history::document::{ArchiveRecord, Finding, Overall, RunVerdict};
+use veritar_history::document::{ArchiveRecord, Overall, RunVerdict};
 use veritar_io::ArchivePath;
-use veritar_report::{
-    Claim, SigningKey, Summary, TextWriter, VerificationRun, write_html, write_json, write_json_pretty,
-};
+use veritar_report::{Claim, SigningKey, TextWriter, VerificationRun, write_html, write_json, write_json_pretty};
 use veritar_verify::{FoundArchives, UnusedRuleFiles, VerifyOptions};
 
 use crate::cli::args::audit::{Audit as AuditArgs, audit_options, checks_of_archives};
@@ -149,7 +147,10 @@ fn report(
     }
 
     let is_quiet = args.reading.effort.quiet && reports.format.is_text();
-    if is_quiet && let Some(results) = results {
+    if is_quiet
+        && args.before.time.is_none()
+        && let Some(results) = results
+    {
         results.postpone_known_warnings(&mut audit, &args.paths);
     }
     let text = AuditTextOptions {
@@ -163,7 +164,7 @@ fn report(
         errors.push(CliError::InputOutput(format!("failed to read {unread}; it may show a loss")));
     }
     // A retry may change the verdict, and the exit code for input and output errors is the one that asks for a retry.
-    let may_change = selected_archives(&audit, &records).any(|(_, record)| may_change_on_retry(record));
+    let may_change = audit.selected_archives(&records).any(|(_, record)| may_change_on_retry(record));
     if may_change {
         audit.verdict = audit.verdict.max(Readiness::Undecided);
     }
@@ -296,14 +297,6 @@ fn add_records(
     }
 }
 
-/// Iterates over the selected archives that have not been deleted, with their indexes.
-fn selected_archives<'a>(
-    audit: &'a Audit,
-    records: &'a [ArchiveRecord],
-) -> impl Iterator<Item = (usize, &'a ArchiveRecord)> {
-    records.iter().enumerate().filter(|(index, record)| !record.is_deleted && audit.series.is_selected(*index))
-}
-
 /// The data from which the reports of an audit are written.
 struct AuditReport<'a> {
     audit: &'a Audit,
@@ -321,21 +314,20 @@ impl AuditReport<'_> {
     fn write(&self, out: &mut dyn TextWriter, format: VerdictFormat, key: Option<&SigningKey>) -> io::Result<()> {
         let (verdict, finished) = (self.audit.verdict, Timestamp::now());
         if let Some(format) = PipelineFormat::of(format) {
-            let mut summary = Summary::default();
-            for subject in self.subjects() {
-                summary.add(&subject.source, subject.verdict);
-            }
-            for (index, archive) in self.archives() {
-                summary.add(&archive.source, self.audit.series.verdict_of(index, archive));
-            }
-            let run =
-                VerificationRun { summary: &summary, started: self.started, finished, directory: &current_directory() };
-            let archives = self.archives().map(|(index, archive)| self.whole(index, archive));
+            let rows = AuditRows::new(self.audit, self.records, self.packed);
+            let (summary, uncounted) = &rows.summaries();
+            let run = VerificationRun {
+                summary,
+                uncounted,
+                started: self.started,
+                finished,
+                directory: &current_directory(),
+            };
             let reason = match self.audit.unread.first() {
                 Some(unread) => format!("failed to read {unread}"),
                 None => "the expected backups were not found".to_owned(),
             };
-            return format.write(out, &mut self.subjects().map(Ok).chain(archives), &run, self.overall, &reason);
+            return format.write(out, &mut rows.rows(), &run, self.overall, &reason);
         }
         match format {
             VerdictFormat::Text | VerdictFormat::Short => write_audit_with(out, self.audit, self.records, self.text),
@@ -380,23 +372,11 @@ impl AuditReport<'_> {
     }
 
     fn archives(&self) -> impl Iterator<Item = (usize, &ArchiveRecord)> {
-        selected_archives(self.audit, self.records)
+        self.audit.selected_archives(self.records)
     }
 
     /// Returns the full record of an archive, with the verdict that the audit gives it.
     fn whole(&self, index: usize, summary: &ArchiveRecord) -> io::Result<ArchiveRecord> {
         Ok(self.audit.series.as_reported(index, self.packed.whole(index, summary)?))
-    }
-
-    /// Presents each cluster and each counted series as an archive with the findings of the audit, for formats that
-    /// know only archives.
-    fn subjects(&self) -> impl Iterator<Item = ArchiveRecord> {
-        let clusters = self.audit.sets.iter().map(|set| ArchiveRecord {
-            source: set.cluster.as_deref().map_or_else(|| "cluster".to_owned(), |id| format!("cluster {id}")),
-            verdict: set.verdict.into(),
-            findings: set.findings.iter().map(Finding::from).collect(),
-            ..ArchiveRecord::default()
-        });
-        clusters.chain(self.audit.series.counted().iter().map(Series::as_record))
     }
 }

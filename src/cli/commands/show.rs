@@ -5,6 +5,7 @@ use std::ops::ControlFlow;
 use std::sync::Arc;
 
 use clap::{Args as ClapArgs, ValueHint};
+use jiff::Timestamp;
 use veritar_audit::{Batch, OverviewSettings, for_each_archive, in_series};
 use veritar_core::Opening;
 use veritar_history::Grouping;
@@ -15,7 +16,7 @@ use veritar_verify::{Error, Progress, Verdict, VerifyOptions};
 use crate::cli::args::archive_path::path_parser;
 use crate::cli::args::results::{ResultsArgs, read_settings};
 use crate::cli::args::secrets::Secrets;
-use crate::cli::args::{ReadArgs, ReportFormat, SearchArgs, options};
+use crate::cli::args::{ReadArgs, ReportFormat, SearchArgs, options, values};
 use crate::cli::read::batch::Terminal;
 use crate::cli::read::search;
 use crate::cli::read::stored::Stored;
@@ -44,6 +45,12 @@ pub(crate) struct ShowArgs {
     /// Output format
     #[arg(long, value_name = "FORMAT", default_value = "text")]
     format: ReportFormat,
+    /// Check certificates as of this date
+    ///
+    /// Give a day such as 2026-03-01, or a time such as 2026-03-01T08:00:00Z. A day means 00:00 UTC on that day. The
+    /// default is now.
+    #[arg(long, value_name = "DATE", hide_short_help = true)]
+    at: Option<String>,
     #[command(flatten)]
     search: SearchArgs,
     #[command(flatten)]
@@ -58,6 +65,8 @@ pub(crate) fn run(args: &ShowArgs) -> Result<Exit, CliError> {
     let mut read = options::read_options(&args.reading, "none", "none")?;
     let stored = Arc::new(Stored::open(&args.stored, &args.reading, &read)?);
     read.hashes.sha256 = stored.is_open();
+    read.restore_time = args.at.as_deref().map(values::day).transpose()?;
+    let restore_time = read.effective_restore_time().unwrap_or_else(|| Timestamp::now().as_second());
     let options = VerifyOptions { read, ..VerifyOptions::default() }.allow_unknown();
     let found = search::prepare(&args.search, &args.archives, &[])?.at(&args.archives);
     let is_single = args.archives.len() == 1 && found.are(&args.archives);
@@ -83,10 +92,7 @@ pub(crate) fn run(args: &ShowArgs) -> Result<Exit, CliError> {
         describe,
         |path, described| {
             match described.map_err(CliError::from) {
-                Ok(archive) => {
-                    exit = exit.worse(archive.verdict());
-                    shown.push((path.clone(), archive));
-                }
+                Ok(archive) => shown.push((path.clone(), archive)),
 
                 Err(error) => {
                     error.print();
@@ -98,7 +104,8 @@ pub(crate) fn run(args: &ShowArgs) -> Result<Exit, CliError> {
     );
     stored.forget_deleted(&args.archives, &found);
 
-    let shown = by_series(shown, &args.search.groups.grouping());
+    let shown = by_series(shown, &args.search.groups.grouping(), restore_time);
+    let exit = shown.iter().fold(exit, |exit, archive| exit.worse(archive.verdict()));
     let written = if args.format == ReportFormat::Text {
         let mut out = output::text();
         let written = match shown.as_slice() {
@@ -137,6 +144,10 @@ impl Describer {
         let archive = veritar_verify::Archive::of(path).listed_in(entry.as_ref().map(|entry| entry.target()));
         let verified = self.batch.verify(path, archive, self.batch.survey.clone(), threads, progress);
         let mut levels = verified.outcome?.into_levels();
+        for level in &mut levels {
+            // The date for the certificates depends on the place of the archive in its series.
+            level.judge_expiry(None, &self.batch.options);
+        }
         add_rescue(&mut levels, path, &self.batch.inside, &self.opening);
         let deciding = &veritar_verify::Outcome::deciding(levels);
         match (deciding.verdict, &entry, overview) {
@@ -148,13 +159,18 @@ impl Describer {
     }
 }
 
-fn by_series(shown: Vec<(ArchivePath, ShownArchive)>, grouping: &Grouping) -> Vec<ShownArchive> {
+/// Sorts the archives into series, and judges their certificates.
+fn by_series(shown: Vec<(ArchivePath, ShownArchive)>, grouping: &Grouping, restore_time: i64) -> Vec<ShownArchive> {
     let mut shown: std::collections::BTreeMap<_, _> = shown.into_iter().collect();
     let paths: Vec<ArchivePath> = shown.keys().cloned().collect();
-    let series = in_series(&paths, grouping, |index| shown.get(paths.get(index)?)?.newest_file());
-    series
-        .iter()
-        .flatten()
-        .filter_map(|member| Some(shown.remove(member.archive)?.in_series(&member.series, member.time)))
-        .collect()
+    let mut sorted = Vec::with_capacity(paths.len());
+    for series in in_series(&paths, grouping, |index| shown.get(paths.get(index)?)?.newest_file()) {
+        for (position, member) in series.iter().enumerate() {
+            let Some(archive) = shown.remove(member.archive) else { continue };
+            let is_superseded = position + 1 < series.len();
+            let archive = archive.judged_at(restore_time, member.time, is_superseded);
+            sorted.push(archive.in_series(&member.series, member.time));
+        }
+    }
+    sorted
 }

@@ -8,7 +8,9 @@ use std::time::Duration;
 
 use clap::{Args as ClapArgs, ValueHint};
 use jiff::SignedDuration;
-use veritar_audit::{Batch, SeriesExpectations, StatedChecks, Verified, check_named_archive, include_failed_backups};
+use veritar_audit::{
+    Batch, OlderArchives, SeriesExpectations, StatedChecks, Verified, check_named_archive, include_failed_backups,
+};
 use veritar_core::code::{self, OnError, Severity};
 use veritar_core::{Area, Finding, Location, PrintedCommand, base_name_str};
 use veritar_history::document::Overall;
@@ -295,6 +297,7 @@ pub(crate) fn run(args: &Verify, typed: &[OsString], given: &TypedOptions) -> Re
     let mut greatest_accepted_age = None;
     let inside = options::inside(&args.reading);
     let archives = std::mem::take(&mut found.paths);
+    let older = OlderArchives::new(&archives, &grouping);
     let batch = Batch { inside, survey, stated, ..Batch::new(options.clone(), secrets) };
     batch.checksums.search_up_to(&args.archives);
     let baseline = args.previous.as_deref().zip(previous).map(|(path, previous)| baseline_of(path, previous, &batch));
@@ -310,6 +313,9 @@ pub(crate) fn run(args: &Verify, typed: &[OsString], given: &TypedOptions) -> Re
     let mut report = |path: &ArchivePath, verified: Verified| {
         match verified.outcome.map(Outcome::into_levels) {
             Ok(mut outcomes) => {
+                if let Some(outcome) = outcomes.last_mut() {
+                    older.judge(path, outcome, &options);
+                }
                 if let (Some(expectations), Some(outcome)) = (&mut expectations, outcomes.last_mut()) {
                     greatest_accepted_age = greatest_accepted_age.max(expectations.check(path, &options, outcome));
                 }

@@ -9,6 +9,7 @@ pub(crate) mod member_names;
 pub(crate) mod member_source;
 pub(crate) mod objects;
 pub(crate) mod other_files;
+pub(crate) mod restore_audit;
 pub(crate) mod saved_reports;
 pub(crate) mod search;
 pub(crate) mod stored;

@@ -8,8 +8,8 @@ use veritar_core::code::{self, Severity};
 use veritar_core::{Finding, Location};
 use veritar_history::document::{ArchiveRecord, Overall};
 use veritar_report::{
-    Metrics, ReportedArchives, VerificationRun, write_github, write_github_summary, write_junit, write_prometheus,
-    write_sarif,
+    Metrics, ReportRow, ReportRows, RowRole, VerificationRun, write_github, write_github_summary, write_junit,
+    write_prometheus, write_sarif,
 };
 
 use crate::cli::args::VerdictFormat;
@@ -19,7 +19,7 @@ const RUN: &str = "run";
 
 /// A format that consists of rows.
 pub(crate) struct PipelineFormat {
-    write_rows: fn(&mut dyn Write, ReportedArchives<'_>, &VerificationRun<'_>) -> io::Result<()>,
+    write_rows: fn(&mut dyn Write, ReportRows<'_>, &VerificationRun<'_>) -> io::Result<()>,
     /// Whether it shows the findings of a row, and not its verdict.
     has_only_findings: bool,
     is_metrics: bool,
@@ -48,7 +48,7 @@ impl PipelineFormat {
     pub(crate) fn write(
         &self,
         out: &mut dyn Write,
-        rows: ReportedArchives<'_>,
+        rows: ReportRows<'_>,
         run: &VerificationRun<'_>,
         verdict: Overall,
         reason: &str,
@@ -66,7 +66,7 @@ impl PipelineFormat {
     fn write_all_rows(
         &self,
         out: &mut dyn Write,
-        rows: ReportedArchives<'_>,
+        rows: ReportRows<'_>,
         run: &VerificationRun<'_>,
         verdict: Overall,
         reason: &str,
@@ -89,11 +89,13 @@ impl PipelineFormat {
     }
 }
 
-fn has_error(row: &ArchiveRecord) -> bool {
-    row.error.is_some() || row.findings.iter().any(|finding| finding.severity == Severity::Error)
+fn has_error(ReportRow { archive, role }: &ReportRow) -> bool {
+    let mut severities = archive.findings.iter().map(|finding| finding.severity);
+    *role != RowRole::Uncounted && (archive.error.is_some() || severities.any(|severity| severity == Severity::Error))
 }
 
-fn row_of_run(verdict: Overall, reason: &str) -> ArchiveRecord {
+fn row_of_run(verdict: Overall, reason: &str) -> ReportRow {
     let finding = Finding::new(&code::AUDIT_RUN_NOT_PASSED, Location::whole(), reason);
     ArchiveRecord { source: RUN.to_owned(), verdict, findings: vec![(&finding).into()], ..ArchiveRecord::default() }
+        .into()
 }

@@ -185,7 +185,13 @@ impl<'a> RunLog<'a> {
         spooled.append_text(write_ending);
         let is_printed = is_streamed(reports.format);
         let directory = current_directory();
-        let run = VerificationRun { summary: &summary, started, finished: Timestamp::now(), directory: &directory };
+        let run = VerificationRun {
+            summary: &summary,
+            uncounted: &Summary::default(),
+            started,
+            finished: Timestamp::now(),
+            directory: &directory,
+        };
         reports.finish(exit(overall), is_printed, Vec::new(), |out, format, key| {
             spooled.write(out, format, key, &run, &unchecked)
         })
@@ -232,7 +238,7 @@ impl SpooledResults {
         }
         let overall = run.summary.overall();
         if let Some(format) = PipelineFormat::of(format) {
-            let mut archives = self.archives.lines()?.map(|line| Ok(ArchiveRecord::from_json(&line?)?));
+            let mut archives = self.archives.lines()?.map(|line| Ok(ArchiveRecord::from_json(&line?)?.into()));
             let reason = if run.summary.unverified > 0 { "the run was interrupted" } else { "no backups were found" };
             return format.write(out, &mut archives, run, overall, reason);
         }

@@ -63,6 +63,12 @@ pub(crate) fn text() -> impl TextWriter {
     TextOutput::new(standard(), terminal_width(io::stdout()))
 }
 
+/// Like [`text`], but a pipe or a file also gets what a terminal would, if `is_short` is set.
+pub(crate) fn text_or_short(is_short: bool) -> impl TextWriter {
+    const USUAL_WIDTH: usize = 80;
+    TextOutput::new(standard(), terminal_width(io::stdout()).or(is_short.then_some(USUAL_WIDTH)))
+}
+
 /// Like [`standard`], for the short reports without wrapping.
 pub(crate) fn short() -> impl TextWriter {
     TextOutput::short(standard())

@@ -88,6 +88,9 @@ pub struct ArchiveRecord {
     /// The private keys and tokens in the archive.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub secrets: Option<Secrets>,
+    /// The certificates that rules have probed, beginning with the one that expires first. Receipts omit them.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub certificates: Vec<super::Certificate>,
     /// The blobs of a registry, if the archive was verified for an audit.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub blobs: Option<RegistryBlobs>,
@@ -136,6 +139,9 @@ pub struct ArchiveRecord {
     /// The time in the path, as it is read together with the other names of the series.
     #[serde(skip)]
     pub time_in_path: Option<BackupTime>,
+    /// The dates by which an audit has judged the certificates.
+    #[serde(skip)]
+    pub expiry_dates: Option<super::ExpiryDates>,
     /// Whether the archive no longer exists. Such an archive is only listed to show the history of the backups.
     #[serde(skip)]
     pub is_deleted: bool,

@@ -7,6 +7,7 @@
 mod archive;
 mod archive_origin;
 mod blobs;
+mod certificate;
 mod chain;
 mod jobs;
 mod lineage;
@@ -43,6 +44,7 @@ pub use archive::{
 };
 pub use archive_decisions::{ArchiveDecisions, KeptArchive, KnownDamage};
 pub use blobs::{Blob, RegistryBlobs, TaggedImage, digest_prefix};
+pub use certificate::{Certificate, ExpiryDates, ExpirySettings, expiry_findings, restorable_until};
 pub use chain::{ChainPosition, LevelBasis};
 pub use database_identity::DatabaseIdentity;
 pub use jobs::{Job, Jobs, PathPresence, SeriesJob, Standing};

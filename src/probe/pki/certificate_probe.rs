@@ -7,7 +7,7 @@
 
 use veritar_core::code::{self, Code, Severity};
 use veritar_core::known::probed;
-use veritar_core::{hex, to_usize};
+use veritar_core::{CertificateTime, Validity, hex, to_usize};
 
 use super::certificate::Certificate;
 use super::content_type::{self, ContentType};
@@ -17,7 +17,7 @@ use super::signature::SignatureCheck;
 use crate::content_buffer::check_whole;
 use crate::evidence::Evidence;
 use crate::kind::{ProbeKind, ProbeSettings};
-use crate::result::{ContentFault, ProbeResult};
+use crate::result::{CertificateDates, ContentFault, ProbeResult};
 use crate::settings::{has_word, parse_setting};
 
 /// The catalog entry of the probe `certificate`.
@@ -39,7 +39,9 @@ pub(crate) static CERTIFICATE: ProbeKind = ProbeKind {
         ("expired-fix", "the advice for an expired certificate, in place of the general one"),
         (
             "min-days",
-            "a number of days. veritar warns if a certificate expires within this many days after the restore date",
+            "a number of days. veritar warns if a certificate expires within this many days after the restore date. \
+             By default, it warns when less than 30 days and less than a tenth of the validity remain, unless \
+             `expired` is `info`",
         ),
     ],
     facts: &[
@@ -88,14 +90,13 @@ const MAX_WITH_FACTS: usize = 16;
 const MAX_ISSUERS_TRIED: usize = 4;
 /// If a file has no certificate, the message names at most this many of the blocks that it has instead.
 const MAX_OTHERS_NAMED: usize = 4;
-const SECONDS_PER_DAY: i64 = 86_400;
 
 #[derive(Default)]
 struct Settings {
     needs_authority: bool,
     allows_empty: bool,
     expired_severity: Option<Severity>,
-    min_days: Option<i64>,
+    min_days: Option<u16>,
 }
 
 impl Settings {
@@ -112,7 +113,7 @@ impl Settings {
             needs_authority: has_word(settings, "authority", "required")?,
             allows_empty: has_word(settings, "empty", "allowed")?,
             expired_severity,
-            min_days: min_days.map(i64::from),
+            min_days,
         })
     }
 }
@@ -268,6 +269,7 @@ impl CertificateChecker {
 
     /// Checks each certificate alone, and against its issuer in the same file.
     fn check_certificates(&mut self) {
+        self.result.certificates = self.list_dates();
         let mut faults = Vec::new();
         for (index, (offset, certificate)) in self.certificates.iter().enumerate() {
             let subject = certificate.subject();
@@ -311,39 +313,49 @@ impl CertificateChecker {
         Some(ContentFault { code: &code::CERTIFICATE_NO_AUTHORITY, severity: None, message, offset })
     }
 
+    fn list_dates(&self) -> Box<[CertificateDates]> {
+        // A product that renews a certificate by itself needs no notice.
+        let is_renewed = self.settings.expired_severity == Some(Severity::Info);
+        let notice_days = self.settings.min_days.or(is_renewed.then_some(0));
+        let last_expiry = self.certificates.iter().map(|(_, certificate)| certificate.not_after()).max();
+
+        let mut all = Vec::with_capacity(self.certificates.len());
+        for (index, (_, certificate)) in self.certificates.iter().enumerate() {
+            let (not_before, not_after) = (certificate.not_before(), certificate.not_after());
+            // The first certificate of a server must be valid. Any other one can leave its place to a later one.
+            let is_needed = is_of_server(index, certificate) || last_expiry == Some(not_after);
+            let severity = self.settings.expired_severity.or((!is_needed).then_some(Severity::Warning));
+            all.push(CertificateDates {
+                subject: certificate.subject().to_owned(),
+                validity: Validity {
+                    not_before: CertificateTime(not_before),
+                    not_after: CertificateTime(not_after),
+                    notice_days,
+                },
+                expiry_severity: severity.filter(|_| not_before <= not_after),
+            });
+        }
+        all.into()
+    }
+
     fn check_validity(
         &self,
         index: usize,
         certificate: &Certificate,
         report: &mut impl FnMut(&'static Code, Option<Severity>, String),
     ) {
-        let (start, end) = (certificate.not_before(), certificate.not_after());
-        if start > end {
-            let message = format!("expires on {}, before it becomes valid on {}", format_time(end), format_time(start));
-            return report(&code::CERTIFICATE_EXPIRED, None, message);
+        let Some(dates) = self.result.certificates.get(index) else { return };
+        // Without a date, only a period that ends before it begins is a fault.
+        if let Some((code, message)) = dates.validity.check_expiry(self.restore_time.unwrap_or(i64::MIN)) {
+            return report(code, dates.expiry_severity.filter(|_| *code == code::CERTIFICATE_EXPIRED), message);
         }
-        let Some(restore_time) = self.restore_time else { return };
-        // The first certificate of a server must be valid. Any other invalid certificate is only a warning, as long as
-        // the file also has a valid one.
-        let is_server_certificate = index == 0 && !certificate.is_ca();
-        let is_none_valid = || {
-            let mut others = self.certificates.iter().map(|(_, other)| other);
-            others.all(|other| restore_time < other.not_before() || restore_time > other.not_after())
-        };
-        let severity = || if is_server_certificate || is_none_valid() { None } else { Some(Severity::Warning) };
-        let seconds_left = end.saturating_sub(restore_time);
-        if restore_time > end {
-            let severity = self.settings.expired_severity.or_else(severity);
-            report(&code::CERTIFICATE_EXPIRED, severity, format!("expired on {}", format_time(end)));
-        } else if restore_time < start {
-            report(&code::CERTIFICATE_NOT_YET_VALID, severity(), format!("not valid before {}", format_time(start)));
-        } else if let Some(min_days) = self.settings.min_days
-            && seconds_left < min_days.saturating_mul(SECONDS_PER_DAY)
-        {
-            let days = seconds_left.checked_div(SECONDS_PER_DAY).unwrap_or(0);
-            let message = format!("expires on {}, {days} days after the restore date", format_time(end));
-            report(&code::CERTIFICATE_EXPIRES_SOON, None, message);
-        }
+
+        let Some(restore_time) = self.restore_time.filter(|time| *time < certificate.not_before()) else { return };
+        let mut all = self.certificates.iter().map(|(_, other)| other);
+        let has_valid_one = all.any(|other| (other.not_before()..=other.not_after()).contains(&restore_time));
+        let severity = (has_valid_one && !is_of_server(index, certificate)).then_some(Severity::Warning);
+        let message = format!("not valid before {}", dates.validity.not_before);
+        report(&code::CERTIFICATE_NOT_YET_VALID, severity, message);
     }
 
     fn check_signature(
@@ -402,6 +414,10 @@ impl CertificateChecker {
         self.is_first_damaged |= code == &code::CERTIFICATE_DAMAGED && self.certificates.is_empty();
         self.result.add_fault(code, u64::try_from(offset).ok(), message);
     }
+}
+
+fn is_of_server(index: usize, certificate: &Certificate) -> bool {
+    index == 0 && !certificate.is_ca()
 }
 
 fn add_facts(result: &mut ProbeResult, certificate: &Certificate) {

@@ -139,10 +139,7 @@ pub(super) fn parse_time(value: &DerValue<'_>) -> Result<i64, DerError> {
 
 /// Formats seconds since 1970 as `2030-01-01T00:00:00Z`.
 pub(super) fn format_time(seconds: i64) -> String {
-    match EPOCH.checked_add(jiff::SignedDuration::from_secs(seconds)) {
-        Ok(time) => time.strftime("%Y-%m-%dT%H:%M:%SZ").to_string(),
-        Err(_) => format!("{seconds} seconds from 1970"),
-    }
+    veritar_core::CertificateTime(seconds).to_string()
 }
 
 #[cfg(test)]

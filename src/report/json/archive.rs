@@ -83,6 +83,7 @@ fn outcome_record(outcome: &Outcome) -> ArchiveRecord {
         databases: outcome.databases.clone(),
         facts: Some(outcome.facts.clone()),
         secrets: has_members.then(|| secrets(outcome)),
+        certificates: outcome.certificates.clone(),
         blobs: outcome.blobs.clone(),
         accounts: outcome.totals.map(accounts),
         relaxed: outcome.relaxed.clone(),

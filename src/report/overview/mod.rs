@@ -9,8 +9,8 @@ use std::io::{self, Write};
 use jiff::Timestamp;
 use serde::{Deserialize, Serialize};
 use veritar_core::known::capture;
-use veritar_core::{code, escaped_message};
-use veritar_history::document::{Overall, Tool};
+use veritar_core::{Finding, code, escaped_message};
+use veritar_history::document::{Certificate, ExpiryDates, Overall, Tool, expiry_findings};
 use veritar_history::{BackupTime, ChainLink, Item, ItemKind, TimeSource};
 use veritar_rule::ARCHIVE_ONLY;
 use veritar_verify::{Outcome, SizedPath};
@@ -54,6 +54,9 @@ pub struct ShownArchive {
     cluster_not_read: Option<String>,
     /// It is `None` if no member could be read.
     private_keys: Option<PrivateKeys>,
+    /// The certificates that rules have probed. Their names are not escaped, as in the report of `verify`.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    certificates: Vec<Certificate>,
 }
 
 #[derive(Debug, Serialize, Deserialize)]
@@ -61,6 +64,16 @@ struct Problem {
     code: Cow<'static, str>,
     message: String,
     fix: String,
+}
+
+impl From<&Finding> for Problem {
+    fn from(finding: &Finding) -> Self {
+        Self {
+            code: finding.code.id.into(),
+            message: escaped_message(&finding.summary()),
+            fix: escaped_message(finding.fix()),
+        }
+    }
 }
 
 #[derive(Debug, Serialize, Deserialize)]
@@ -116,11 +129,7 @@ impl ShownArchive {
         }
         let time = |seconds| Timestamp::from_second(seconds).ok();
         let share = |sized: SizedPath| Share { path: listed_name(&sized.path), bytes: sized.bytes, files: sized.files };
-        let problem = deciding_finding(verified).or(doubting_warning(verified)).map(|finding| Problem {
-            code: finding.code.id.into(),
-            message: escaped_message(&finding.summary()),
-            fix: escaped_message(finding.fix()),
-        });
+        let problem = deciding_finding(verified).or(doubting_warning(verified)).map(Problem::from);
         let secrets = &verified.secrets;
         let paths = secrets.list.iter().map(|member| listed_name(&veritar_core::normalized(&member.path))).collect();
         let has_seen_keys = verified.inventory.entries > 0 && !verified.packaging().is_directory();
@@ -148,6 +157,7 @@ impl ShownArchive {
             largest_directories: overview.directories.into_iter().map(share).collect(),
             largest_files: overview.files.into_iter().map(share).collect(),
             databases: databases(verified),
+            certificates: verified.certificates.clone(),
             cluster: overview.cluster,
             cluster_not_read: overview.unread_cluster,
             private_keys: has_seen_keys.then_some(PrivateKeys {
@@ -185,6 +195,21 @@ impl ShownArchive {
     /// Returns the time of its newest file.
     pub fn newest_file(&self) -> Option<Timestamp> {
         self.newest_file
+    }
+
+    /// Fails the archive if a certificate has expired by `restore`, in seconds since 1970. `time` is that of the backup
+    /// in its series.
+    #[must_use]
+    pub fn judged_at(self, restore: i64, time: Option<BackupTime>, is_superseded: bool) -> Self {
+        let made = self.made.as_ref().map(|made| made.time).or(time.map(|time| time.start));
+        let dates = ExpiryDates { restore, made: made.map(Timestamp::as_second), is_superseded };
+        let findings = expiry_findings(&self.certificates, dates);
+        match findings.iter().find(|finding| finding.severity == code::Severity::Error) {
+            Some(error) if self.verdict != Overall::Fail => {
+                Self { verdict: Overall::Fail, problem: Some(error.into()), ..self }
+            }
+            _ => self,
+        }
     }
 
     /// Adds what only the other archives of its series can tell.

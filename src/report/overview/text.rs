@@ -1,8 +1,9 @@
 //! Writes one screen about an archive, or one line about each of many.
 
+use std::collections::BTreeSet;
 use std::io;
 
-use veritar_core::{counted, human_bytes, parent_path_str};
+use veritar_core::{counted, escaped_message, human_bytes, parent_path_str};
 use veritar_history::document::Overall;
 
 use super::{Database, Made, Share, ShownArchive};
@@ -17,6 +18,7 @@ const LABEL_COLUMNS: usize = 15;
 const BAR_COLUMNS: usize = 12;
 const MAX_DATABASES: usize = 3;
 const MAX_FILES: usize = 3;
+const MAX_CERTIFICATES: usize = 10;
 
 /// Describes one archive.
 ///
@@ -94,6 +96,7 @@ fn rows(archive: &ShownArchive, room: usize) -> Vec<(&str, String)> {
         let found = format!("{start}{}", as_many_as_fit(keys.paths.clone(), room.saturating_sub(start.len())));
         rows.push(("private keys", if keys.members == 0 { format!("none found{extent}") } else { found }));
     }
+    rows.extend(certificate_rows(archive, room));
     let unopened = archive.unopened.map(|count| counted(count, "member"));
     rows.extend(
         unopened.map(|members| ("not checked", format!("the inside of {members}; `veritar verify` says why with -v"))),
@@ -115,6 +118,24 @@ fn rows(archive: &ShownArchive, room: usize) -> Vec<(&str, String)> {
         ));
     }
     rows.retain(|(_, text)| !text.is_empty());
+    rows
+}
+
+/// Returns a row for each of the certificates that expire first. Several members often have the same one.
+fn certificate_rows(archive: &ShownArchive, room: usize) -> Vec<(&'static str, String)> {
+    let distinct: BTreeSet<_> = archive.certificates.iter().map(|own| (own.not_after, &own.subject)).collect();
+    let mut rows = Vec::new();
+    for (end, subject) in distinct.iter().take(MAX_CERTIFICATES) {
+        let start = format!("until {}: ", end.day());
+        let subject = end_of(&escaped_message(subject), room.saturating_sub(start.len()));
+        rows.push((if rows.is_empty() { "certificates" } else { "" }, start + &subject));
+    }
+    if distinct.len() > MAX_CERTIFICATES {
+        rows.push((
+            "",
+            format!("{} (see --format json)", counted(distinct.len() - MAX_CERTIFICATES, "more certificate")),
+        ));
+    }
     rows
 }
 

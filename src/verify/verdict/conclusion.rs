@@ -32,6 +32,7 @@ use crate::read::settle::ReadOutcome;
 use crate::records::FolderChecksums;
 use crate::sidecar::backup_manifest::{ManifestUse, manifest_comparison};
 use crate::split::{SplitArchive, put_missing_parts_first};
+use crate::verdict::certificates::list_certificates;
 use crate::verdict::facts::packaging;
 use crate::verdict::grading::{FaultOrigin, Grading, is_irregular_end_accepted, relevant_rule_findings};
 use crate::verdict::outcome::{MemberCounts, Outcome, Secrets, Verdict, layers};
@@ -179,12 +180,18 @@ impl ReadArchive {
         if is_part && let Some(census) = &mut structure.census {
             census.leave_to_product();
         }
+        // These circumstances change the severities of the findings, so they must not be derived again.
+        if self.is_for_extraction || grading.is_in_use {
+            evaluation.certificates.clear();
+        }
+        let certificates = list_certificates(std::mem::take(&mut evaluation.certificates), &options.severities);
         let Evaluation { has_only_vendor_check, skips_product_rules, .. } = evaluation;
         let facts =
             Facts { losses, harmless, other_databases, has_only_vendor_check, skips_product_rules, ..structure };
         Outcome {
             unlisted,
             facts,
+            certificates,
             outer: Vec::new(),
             inner: Vec::new(),
             member_digests: verified.members,

@@ -1,6 +1,7 @@
 //! Collects the findings and facts about an archive, grades them, and decides.
 
 pub(crate) mod census;
+mod certificates;
 pub(crate) mod conclusion;
 pub(crate) mod facts;
 pub(crate) mod grading;

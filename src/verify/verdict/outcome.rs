@@ -106,6 +106,9 @@ pub struct Outcome {
     pub(crate) inner: Vec<Outcome>,
     pub(crate) counts: Option<ContentCounts>,
     pub(crate) member_digests: Vec<MemberDigest>,
+    /// The certificates that the rules have probed.
+    #[doc(hidden)]
+    pub certificates: Vec<document::Certificate>,
     /// The facts by which backups are compared.
     #[doc(hidden)]
     pub facts: Facts,

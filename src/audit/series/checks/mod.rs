@@ -7,6 +7,7 @@ mod age;
 mod judged;
 mod older;
 mod part;
+mod points;
 mod policy;
 mod rehearsals;
 mod restore;
@@ -26,6 +27,8 @@ use veritar_history::judgement::{BrokenChain, Deadline, Run, start_of_chain};
 use veritar_history::{AgeLimit, ChainLink, LossCause, MaxAge, Schedule, SeriesPosition, SeriesTable, stable_path};
 
 pub(crate) use part::PartContext;
+use points::IncompleteBackups;
+use stated::MissingFiles;
 
 use super::backup::{self, Backup, Condition};
 use super::chain_gaps::{self, ChainGap};
@@ -107,10 +110,11 @@ pub(super) fn check_series(
             None
         }
     };
-    let mut lost_required = checks.check_statements(details);
+    let MissingFiles { losses: mut lost_required, incomplete: without_required } = checks.check_statements(details);
     let indexes: Vec<_> = compared.iter().filter_map(|backup| Some((backup.record?, backup.start()))).collect();
     let choices = checks.accepted.choices.clone();
-    let mut losses = losses::find(&indexes, records, censuses, &choices);
+    let losses::Comparison { mut losses, with_losses, .. } =
+        losses::find(&indexes, records, censuses, &choices, &|loss| checks.is_severe_loss(loss));
     lost_files::add_essential(&mut losses, &compared, details, &choices);
     losses.retain(|loss| !checks.is_routine_loss(loss));
     let newest_intact = compared.last().map(|backup| backup.name()).unwrap_or_default();
@@ -130,10 +134,13 @@ pub(super) fn check_series(
         !losses.iter().any(|loss| Path::new(&loss.name).ends_with(required.name.trim_start_matches(['*', '/'])))
     });
     losses.splice(..0, lost_required);
-    let to_restore = checks.choose_restore(last_readable);
+    let mut to_restore = checks.choose_restore(last_readable);
     let chain: Vec<&Backup> = to_restore.iter().filter_map(|position| backups.get(*position)).collect();
-    if let Some((loss, last)) = mounts::emptied_directory(&chain, records, censuses, &choices).zip(chain.last()) {
-        checks.add(loss.finding(&last.name(), series_name).with_severity(Severity::Error));
+    let mut incomplete_since = None;
+    if let Some((loss, last)) = mounts::emptied_directory(&chain, records, censuses, &choices).zip(chain.last())
+        && !checks.add(loss.finding(&last.name(), series_name).with_severity(Severity::Error))
+    {
+        incomplete_since = loss.since;
     }
     if part.is_none() {
         checks.repeat_run_warnings(&chain, records);
@@ -150,6 +157,18 @@ pub(super) fn check_series(
         }
     }
 
+    let is_of_cluster = matches!(sign, Some(ClusterSign::Proof(_)));
+    let incomplete = IncompleteBackups { compared: &compared, with_losses, without_required, incomplete_since };
+    let mut ready = if is_of_cluster { Vec::new() } else { checks.ready_backups(&incomplete) };
+    let before = options.before.filter(|_| part.is_none() && !group.is_unread);
+    if let Some(before) = before {
+        ready.retain(|position| backups[*position].is_before(Some(before)));
+        to_restore = checks.chain_to(ready.last().copied());
+        if ready.is_empty() {
+            checks.report_no_point(before);
+        }
+    }
+
     // The cluster has the evidence for a part, because only it knows which archive is used.
     let needs_evidence = !group.is_unread && part.is_none();
     let by_findings = readiness_of(checks.findings.iter().map(|entry| &entry.finding), options.fail_on_warning);
@@ -157,8 +176,9 @@ pub(super) fn check_series(
         if evidence.is_none() && needs_evidence { by_findings.max(Readiness::Undecided) } else { by_findings };
     let doubtful = if part.is_some() { checks.doubtful_records(last_complete) } else { BTreeSet::new() };
 
-    let is_of_cluster = matches!(sign, Some(ClusterSign::Proof(_)));
     Some(Series {
+        lacks_asked_point: before.is_some() && ready.is_empty(),
+        ready,
         name: group.name.clone(),
         label: group.label.clone(),
         verdict,

@@ -68,7 +68,11 @@ fn event_of(warning: &document::Finding) -> String {
 impl Backup {
     /// Returns the error that only the user's rules or severities cause for the chain that ends with this backup.
     pub(super) fn describe_breach(&self) -> Option<Finding> {
-        let Breach { path, error } = self.breach.as_ref()?;
+        let own @ Breach { path, error } = self.breach.as_ref()?;
+        let why = match own.is_expiry() {
+            true => "The archive is intact, but its certificate does not last until the restore.",
+            false => "The archive is intact, but your rules or settings demand more.",
+        };
         let mut subject = self.name();
         if *path != self.path {
             subject += &format!(" is incremental and needs {}, which", file_name(path));
@@ -77,8 +81,7 @@ impl Backup {
             OnError::Fail => (&code::AUDIT_NEWEST_FAILED, "does not pass"),
             OnError::Inconclusive => (&code::AUDIT_NEWEST_UNCHECKED, "could not be checked"),
         };
-        let breach = finding(code, format!("{subject} {state}: {} ({})", error.summary(), error.code))
-            .with_why("The archive is intact, but your rules or settings demand more.");
+        let breach = finding(code, format!("{subject} {state}: {} ({})", error.summary(), error.code)).with_why(why);
         Some(breach.with_optional_fix(error.advice()).with_remedy(error.remedy()).about(Subject::Archive(path.clone())))
     }
 }

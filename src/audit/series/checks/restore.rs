@@ -24,7 +24,12 @@ impl Checks<'_> {
         }
         // After a disaster, any backup is better than none. The findings say what is wrong with it.
         let best = candidates.into_iter().min_by_key(|(faults, _)| *faults).map(|(_, position)| position);
-        let mut chain: Vec<usize> = best.into_iter().flat_map(|best| self.links(best)).map(|(link, _)| link).collect();
+        self.chain_to(best)
+    }
+
+    /// Returns the positions of the archives that restore the backup at `last`, in their order.
+    pub(super) fn chain_to(&self, last: Option<usize>) -> Vec<usize> {
+        let mut chain: Vec<usize> = last.into_iter().flat_map(|last| self.links(last)).map(|(link, _)| link).collect();
         chain.reverse();
         chain
     }
@@ -41,7 +46,7 @@ impl Checks<'_> {
     }
 
     /// Whether a restore should avoid the backup at `position`, whose chain begins at `full`, even if it is intact.
-    fn is_doubtful(&self, position: usize, full: usize) -> bool {
+    pub(super) fn is_doubtful(&self, position: usize, full: usize) -> bool {
         let backup = &self.backups[position];
         let is_small = self.runs[full].faults.iter().any(|fault| matches!(fault, Fault::Shrunk(..)));
         let has_shrunk = is_small && self.is_error(&code::AUDIT_NEWEST_SHRUNK);
@@ -49,7 +54,7 @@ impl Checks<'_> {
         has_shrunk || has_failed || is_in_future(backup, self.options)
     }
 
-    fn is_error(&self, code: &'static Code) -> bool {
+    pub(super) fn is_error(&self, code: &'static Code) -> bool {
         self.options.severities.get(self.own_code(code)).is_none_or(|severity| severity == Severity::Error)
     }
 }

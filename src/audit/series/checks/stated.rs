@@ -1,6 +1,7 @@
 //! Compares the newest backup with `full` and `require` in the table of its series.
 
 use std::cell::OnceCell;
+use std::collections::BTreeSet;
 
 use veritar_core::code::{self, Severity};
 use veritar_history::{ChainLink, Facts, ItemKind, Level, Loss, RequiredFiles, Sighting};
@@ -11,11 +12,19 @@ use crate::required::check_required;
 use crate::series::expected::parallel_jobs;
 use crate::series::levels::stated_level;
 
+/// The files that a table requires, and that backups lack.
+#[derive(Default)]
+pub(super) struct MissingFiles {
+    /// Those that only earlier backups have, so that the steps recover them like any lost item.
+    pub(super) losses: Vec<Loss>,
+    /// The positions of the backups that are not known to restore them all.
+    pub(super) incomplete: BTreeSet<usize>,
+}
+
 impl Checks<'_> {
-    /// Returns the required files that only earlier backups have, so that the steps recover them like any lost item.
-    pub(super) fn check_statements(&mut self, details: &dyn Details) -> Vec<Loss> {
-        let Some(table) = self.group.table else { return Vec::new() };
-        let Some(newest) = self.backups.iter().rposition(|backup| !backup.is_deleted) else { return Vec::new() };
+    pub(super) fn check_statements(&mut self, details: &dyn Details) -> MissingFiles {
+        let newest = self.backups.iter().rposition(|backup| !backup.is_deleted);
+        let (Some(table), Some(newest)) = (self.group.table, newest) else { return MissingFiles::default() };
         if let Some(warning) = parallel_jobs(self.group, self.options) {
             self.add(warning);
         }
@@ -23,9 +32,8 @@ impl Checks<'_> {
             self.add(contradiction);
         }
 
-        // A broken chain already has its error.
-        if table.required.is_empty() || (self.chain(newest).is_err() && !self.group.is_unread) {
-            return Vec::new();
+        if table.required.is_empty() {
+            return MissingFiles::default();
         }
         let facts_of = |link: &Backup| {
             let Facts { required, listing, .. } =
@@ -39,6 +47,16 @@ impl Checks<'_> {
             chain.reverse();
             chain
         };
+        let is_incomplete = |position: &usize| {
+            let findings = check_required(table, "", &chain_to(*position));
+            findings.into_iter().any(|finding| self.options.severities.apply(finding).severity == Severity::Error)
+        };
+        let incomplete = (0..=newest).filter(|position| self.chain(*position).is_ok()).filter(is_incomplete).collect();
+        // A broken chain already has its error.
+        if self.chain(newest).is_err() && !self.group.is_unread {
+            return MissingFiles { losses: Vec::new(), incomplete };
+        }
+
         let loss_of = |pattern: &String| {
             let mut restorable = (0..=newest).filter(|position| self.chain(*position).is_ok());
             let last = restorable
@@ -60,7 +78,7 @@ impl Checks<'_> {
         for finding in check_required(table, &self.backups[newest].name(), &facts) {
             self.add(finding);
         }
-        losses
+        MissingFiles { losses, incomplete }
     }
 
     fn contradiction(&self, backup: &Backup) -> Option<veritar_core::Finding> {

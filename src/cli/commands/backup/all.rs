@@ -23,7 +23,7 @@ use super::shared_series::{PlanEntry, find_shared_series};
 use super::{PreparedBackup, show};
 use crate::cli::args::config::{ACCEPT_LOSS, Config, SHARED_LOSS, TypedArgs};
 use crate::cli::args::typing_errors::synonym_in;
-use crate::cli::args::{Global, ReportFormat, files};
+use crate::cli::args::{BackupFormat, Global, files};
 use crate::cli::terminal::exit::{CliError, Exit};
 use crate::cli::terminal::output;
 use crate::cli::terminal::signals::Signals;
@@ -83,7 +83,7 @@ pub(crate) struct AllArgs {
     dry_run: bool,
     /// Format of standard output
     #[arg(long, value_name = "FORMAT", default_value = "text")]
-    format: ReportFormat,
+    format: BackupFormat,
     /// Show every step, detail and finding
     #[arg(long, short)]
     verbose: bool,
@@ -179,13 +179,13 @@ pub(super) fn run(args: &AllArgs, config: Option<&Path>) -> Result<Exit, CliErro
     };
 
     let written = match args.format {
-        ReportFormat::Text if args.quiet && exit == Exit::Pass => new_warnings(&results),
-        ReportFormat::Text => {
-            let mut out = output::text();
+        format if format.is_text() && args.quiet && exit == Exit::Pass => new_warnings(&results),
+        BackupFormat::Text | BackupFormat::Short => {
+            let mut out = output::text_or_short(args.format == BackupFormat::Short);
             let report = text(&results, &not_run, &failures, exit, args, out.width());
             write_all(&mut out, &report)
         }
-        ReportFormat::Json | ReportFormat::Jsonl => write_all(&mut output::json(args.format.json_layout()), &end.json),
+        BackupFormat::Json | BackupFormat::Jsonl => write_all(&mut output::json(args.format.json_layout()), &end.json),
     };
     if let Err(error) = written {
         CliError::output(&error).print();

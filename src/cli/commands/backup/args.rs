@@ -22,7 +22,7 @@ use super::ucp::UcpArgs;
 use super::ucp_api::UcpApiArgs;
 use crate::cli::args::config::{SHARED_ACCEPTANCE, SHARED_LOSS};
 use crate::cli::args::keep::{KEEP_HEADING, KeepArgs};
-use crate::cli::args::{CheckArgs, ItemArgs, ReportFormat, RunArgs, SecretArgs, values};
+use crate::cli::args::{BackupFormat, CheckArgs, ItemArgs, RunArgs, SecretArgs, values};
 use crate::cli::terminal::exit::CliError;
 
 const EXAMPLES: &str = r"Examples:
@@ -202,7 +202,7 @@ pub(super) struct CommonArgs {
     /// Format of standard output
     #[arg(long, value_name = "FORMAT", default_value = "text")]
     #[arg(hide_short_help = true)]
-    pub(super) format: ReportFormat,
+    pub(super) format: BackupFormat,
     /// Show every step, detail and finding
     #[arg(long, short)]
     pub(super) verbose: bool,

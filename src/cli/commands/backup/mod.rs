@@ -42,7 +42,7 @@ use veritar_rule::built_in_rules;
 use veritar_verify::Verdict;
 
 use crate::cli::args::secrets::{Secrets, opening_with_secrets};
-use crate::cli::args::{ReportFormat, files, options, time_range};
+use crate::cli::args::{files, options, time_range};
 use crate::cli::terminal::exit::{CliError, Exit};
 use crate::cli::terminal::output;
 use crate::cli::terminal::signals::Signals;
@@ -213,7 +213,7 @@ impl PreparedBackup {
             Ok(preview) => show::preview(&preview, &self.options, common.format).map(|()| Exit::Pass),
             Err(error) => {
                 output::print_error_verbatim(&escaped_message(&error.to_string()));
-                if matches!(error, BackupError::Command(_)) && common.format == ReportFormat::Text {
+                if matches!(error, BackupError::Command(_)) && common.format.is_text() {
                     show::outline(&self.product.plan())?;
                 }
                 Ok(signals.received().map_or_else(|| error_exit_code(&error), Exit::Signal))

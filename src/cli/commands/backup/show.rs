@@ -17,7 +17,7 @@ use veritar_verify::Verdict;
 
 use super::args::CommonArgs;
 use super::brief;
-use crate::cli::args::ReportFormat;
+use crate::cli::args::BackupFormat;
 use crate::cli::terminal::exit::CliError;
 use crate::cli::terminal::output;
 
@@ -29,12 +29,17 @@ const MIN_QUOTED_BYTES: usize = 4;
 /// `last_message` is the last progress message on the terminal, which is not repeated.
 pub(super) fn result(result: &BackupResult, common: &CommonArgs, last_message: Option<&str>) -> Result<(), CliError> {
     let written = match common.format {
-        ReportFormat::Text if common.effort.quiet && result.is_flawless() => match &result.receipt.new_warnings[..] {
-            [] => Ok(()),
-            _ => new_warnings(&mut output::standard(), result),
-        },
-        ReportFormat::Text => result_text(&mut output::text(), result, common.verbose, last_message),
-        ReportFormat::Json | ReportFormat::Jsonl => {
+        format if format.is_text() && common.effort.quiet && result.is_flawless() => {
+            match &result.receipt.new_warnings[..] {
+                [] => Ok(()),
+                _ => new_warnings(&mut output::standard(), result),
+            }
+        }
+        BackupFormat::Text | BackupFormat::Short => {
+            let mut out = output::text_or_short(common.format == BackupFormat::Short);
+            result_text(&mut out, result, common.verbose, last_message)
+        }
+        BackupFormat::Json | BackupFormat::Jsonl => {
             let mut out = output::json(common.format.json_layout());
             out.write_all(&result.receipt.to_json()).and_then(|()| out.flush())
         }
@@ -251,10 +256,10 @@ pub(super) fn outline(steps: &[PlannedStep]) -> Result<(), CliError> {
     write(&mut output::standard()).map_err(|error| CliError::output(&error))
 }
 
-pub(super) fn preview(preview: &Preview, options: &BackupOptions, format: ReportFormat) -> Result<(), CliError> {
+pub(super) fn preview(preview: &Preview, options: &BackupOptions, format: BackupFormat) -> Result<(), CliError> {
     let written = match format {
-        ReportFormat::Text => preview_text(&mut output::standard(), preview, options),
-        ReportFormat::Json | ReportFormat::Jsonl => preview_json(&mut output::json(format.json_layout()), preview),
+        BackupFormat::Text | BackupFormat::Short => preview_text(&mut output::standard(), preview, options),
+        BackupFormat::Json | BackupFormat::Jsonl => preview_json(&mut output::json(format.json_layout()), preview),
     };
     written.map_err(|error| CliError::output(&error))
 }

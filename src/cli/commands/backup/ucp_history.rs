@@ -8,7 +8,7 @@ use veritar_history::document::Overall;
 use veritar_report::{write_json, write_json_pretty};
 
 use super::ucp_api::UcpApiArgs;
-use crate::cli::args::ReportFormat;
+use crate::cli::args::BackupFormat;
 use crate::cli::terminal::exit::{CliError, Exit};
 use crate::cli::terminal::output;
 
@@ -21,10 +21,10 @@ pub(super) fn run(args: &UcpApiArgs) -> Result<Exit, CliError> {
 
     let mut out = output::buffered();
     let written = match args.common.format {
-        ReportFormat::Text if args.common.effort.quiet && history.verdict == Overall::Pass => Ok(()),
-        ReportFormat::Text => write_text(&mut out, &history),
-        ReportFormat::Json => write_json_pretty(&mut out, &history).and_then(|()| writeln!(out)),
-        ReportFormat::Jsonl => write_json(&mut out, &history).and_then(|()| writeln!(out)),
+        format if format.is_text() && args.common.effort.quiet && history.verdict == Overall::Pass => Ok(()),
+        BackupFormat::Text | BackupFormat::Short => write_text(&mut out, &history),
+        BackupFormat::Json => write_json_pretty(&mut out, &history).and_then(|()| writeln!(out)),
+        BackupFormat::Jsonl => write_json(&mut out, &history).and_then(|()| writeln!(out)),
     };
     written.and_then(|()| out.flush()).map_err(|error| CliError::output(&error))?;
     Ok(history.verdict.into())

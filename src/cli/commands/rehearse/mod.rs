@@ -2,9 +2,11 @@
 //! long that took.
 
 mod chains;
+mod earlier;
 
 use std::fs::{File, OpenOptions};
 use std::io::{self, Write};
+use std::ops::ControlFlow;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::time::Duration;
@@ -26,7 +28,7 @@ use veritar_report::{TextOutput, TextWriter, empty_directory};
 use veritar_verify::{FoundArchives, Outcome, UnusedRuleFiles, VerifyOptions};
 
 use crate::cli::args::archive_path::path_parser;
-use crate::cli::args::audit::{LevelArgs, repeated_options};
+use crate::cli::args::audit::{BeforeArgs, LevelArgs, repeated_options};
 use crate::cli::args::inputs::Inputs;
 use crate::cli::args::secrets::Secrets;
 use crate::cli::args::selection::{SelectionArgs, select_by_receipts};
@@ -107,6 +109,8 @@ pub(crate) struct RehearseArgs {
     #[arg(long, value_name = "FORMAT=PATH", hide_short_help = true)]
     report: Vec<String>,
     #[command(flatten)]
+    before: BeforeArgs,
+    #[command(flatten)]
     selection: SelectionArgs,
     #[command(flatten)]
     groups: GroupArgs,
@@ -125,7 +129,7 @@ pub(crate) fn run(args: &RehearseArgs) -> Result<Exit, CliError> {
     options::check_archives(&args.archives)?;
     check_arguments(args)?;
     let verifying = options::verify_options(&args.checks, &args.reading, None)?;
-    let collection = collect_backups(args, &verifying)?;
+    let mut collection = collect_backups(args, &verifying)?;
     let inputs = Inputs::new(&collection.found().paths, &args.reading);
     let reports = args.report.iter().map(|typed| ReportFile::parse(typed, &inputs)).collect::<Result<Vec<_>, _>>()?;
     ReportFile::check_distinct(&reports)?;
@@ -139,6 +143,12 @@ pub(crate) fn run(args: &RehearseArgs) -> Result<Exit, CliError> {
     let started = Timestamp::now();
     clean_up(&work_parent)?;
     let mut batch = Batch::new(verifying, secrets);
+    if let Some(before) = args.before.time {
+        match earlier::archives_before(args, before, &collection, &batch)? {
+            ControlFlow::Continue(archives) => collection.retain(|archive| archives.contains(&archive.name())),
+            ControlFlow::Break(exit) => return Ok(exit),
+        }
+    }
     batch.checksums.search_up_to(collection.named());
     batch.stated = StatedChecks::new(collection.tables())?;
     // During the verification, a signal may end the program at once, because there is nothing to clean up yet.
@@ -205,12 +215,17 @@ fn default_work_dir() -> PathBuf {
     }
 }
 
-/// Finds the selected archives in the named directories, and adds the named archives.
-fn collect_backups<'a>(args: &'a RehearseArgs, verifying: &VerifyOptions) -> Result<BackupCollection<'a>, CliError> {
+fn audit_options(args: &RehearseArgs, verifying: &VerifyOptions) -> AuditOptions {
     let mut auditing = AuditOptions::at(Timestamp::now());
     auditing.grouping = args.groups.grouping();
     auditing.severities = verifying.severities.clone();
     args.levels.apply_to(&mut auditing);
+    auditing
+}
+
+/// Finds the selected archives in the named directories, and adds the named archives.
+fn collect_backups<'a>(args: &'a RehearseArgs, verifying: &VerifyOptions) -> Result<BackupCollection<'a>, CliError> {
+    let auditing = audit_options(args, verifying);
 
     let (directories, files): (Vec<_>, Vec<_>) = args.archives.iter().cloned().partition(ArchivePath::is_directory);
     let mut found = FoundArchives::default().at(&directories);

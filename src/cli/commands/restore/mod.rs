@@ -18,24 +18,24 @@ use std::path::PathBuf;
 use std::sync::Arc;
 
 use clap::{Args as ClapArgs, ValueHint};
-use jiff::{SignedDuration, Timestamp};
+use jiff::Timestamp;
 use veritar_audit::{
-    Audit, AuditOptions, AuditSources, AuditTextOptions, AuditedArchive as _, BackupCollection, BackupSet, PartKind,
-    Readiness, flaws, severity_options, write_audit_with, write_restore_losses, write_restore_step,
+    Audit, AuditOptions, AuditTextOptions, AuditedArchive as _, BackupSet, Batch, PartKind, Readiness, flaws,
+    severity_options, write_audit_with, write_restore_losses, write_restore_step,
 };
-use veritar_core::code::{self, Severity};
+use veritar_core::code::Severity;
 use veritar_core::{PrintedCommand, escaped, escaped_message, escaped_path, shell_quoted};
+use veritar_history::SeriesTables;
 use veritar_history::document::ArchiveRecord;
-use veritar_history::{SeriesTable, SeriesTables};
 use veritar_io::{ArchivePath, is_in_cold_storage};
 use veritar_report::TextWriter;
-use veritar_verify::{FoundArchives, UnusedRuleFiles};
+use veritar_verify::FoundArchives;
 
 use crate::cli::args::archive_path::path_parser;
-use crate::cli::args::audit::{PartName, repeated_options};
-use crate::cli::args::secrets::restore_options;
+use crate::cli::args::audit::{BeforeArgs, PartName, repeated_options};
+use crate::cli::args::secrets::Secrets;
 use crate::cli::args::{CheckArgs, FailOn, ReadArgs, TableArgs, options, time_range};
-use crate::cli::read::batch::Terminal;
+use crate::cli::read::restore_audit::{accept_any_age, audit_for_restore};
 use crate::cli::read::{audit_run, search};
 use crate::cli::terminal::exit::{CliError, Exit};
 use crate::cli::terminal::output;
@@ -85,6 +85,8 @@ pub(crate) struct RestoreArgs {
     /// DTR_EXTERNAL_URL.
     #[arg(long)]
     yes: bool,
+    #[command(flatten)]
+    before: BeforeArgs,
     #[command(flatten)]
     target: TargetArgs,
 
@@ -189,6 +191,7 @@ fn new_plan(args: &RestoreArgs) -> Result<ControlFlow<Exit, Plan>, CliError> {
             Readiness::Undecided => {
                 ("no archive could be opened or checked; the errors above say what is missing", Exit::Inconclusive)
             }
+            _ if set.lacks_asked_point => ("there is no restore point before the time in --before", Exit::Fail),
             _ => (
                 "no archive passed, and none can be restored safely; the report above says what can be saved",
                 Exit::Fail,
@@ -286,20 +289,11 @@ fn confirm_flaws(archive: &ArchiveRecord, args: &RestoreArgs) -> Result<ControlF
 /// Verifies the archives and audits them as a set.
 fn audit_archives(args: &RestoreArgs) -> Result<(Audit, Vec<ArchiveRecord>), CliError> {
     let mut verifying = options::verify_options(&args.checks, &args.reading, None)?;
-    verifying.read.blobs = true;
+    accept_any_age(&mut verifying)?;
     let mut audit_options = AuditOptions::at(Timestamp::now());
+    audit_options.before = args.before.time;
     audit_options.grouping.zone = time_range::local_zone();
-    // Backups stop when their cluster is lost, so their age is no reason to refuse a restore.
-    audit_options.max_age = Some(SignedDuration::MAX);
-    let tables = args.tables.series_tables.iter().map(|table| SeriesTable { max_age: None, ..table.clone() });
-    audit_options.grouping.tables = Arc::new(SeriesTables::new(tables));
-    if verifying.severities.get(&code::RULE_TOO_OLD).is_none() {
-        verifying
-            .severities
-            .set(&code::RULE_TOO_OLD, Severity::Info)
-            .map_err(|error| CliError::Usage(error.to_string()))?;
-    }
-    audit_options.severities = verifying.severities.clone();
+    audit_options.grouping.tables = Arc::new(SeriesTables::new(args.tables.series_tables.iter().cloned()));
     audit_options.series.repeated =
         repeated_options(&args.checks, &args.reading, &verifying, &audit_options.grouping.tables);
     audit_options.parts = args.parts.iter().copied().map(PartKind::from).collect();
@@ -317,26 +311,8 @@ fn audit_archives(args: &RestoreArgs) -> Result<(Audit, Vec<ArchiveRecord>), Cli
     }
     search::warn_if_empty(&found);
 
-    let mut unused_rules = UnusedRuleFiles::new(&verifying.rules);
-    let run = audit_run::prepare(&args.reading, &found, verifying, &audit_options.grouping.tables, None)?;
-    let run = Arc::new(run.below(&paths));
-    let mut collection = BackupCollection::new(&paths, found, audit_options);
-    let archives = collection.found().paths.clone();
-    run.verify(&archives, &Terminal { typed: &args.reading.effort, signals: None }, |position, attempt| {
-        if let Some(record) = attempt.into_record() {
-            for rules in &record.rules {
-                unused_rules.add_applied(&rules.id, &rules.product);
-            }
-            collection.add(position, record);
-        }
-        ControlFlow::Continue(())
-    });
-    audit_run::warn_about_unused_rules(unused_rules, &[]);
-
-    // The steps decrypt with the same secrets that have just opened the archives. They therefore use veritar, and
-    // not gpg. gpg takes only one passphrase, exactly as it is in the file, and needs keys to be imported first.
-    let secret_options = Some(restore_options(&args.reading.keys));
-    let audited = collection.audit(&AuditSources { secret_options, ..AuditSources::default() })?;
+    let secrets = Secrets::gather(&args.reading.keys, found.paths.iter().any(ArchivePath::is_standard_input))?;
+    let audited = audit_for_restore(&paths, found, Batch::new(verifying, secrets), audit_options, &args.reading)?;
     Ok((audited.audit, audited.records))
 }
 
@@ -434,7 +410,7 @@ fn perform(
 /// Returns the command that audits the same archives.
 fn audit_command(args: &RestoreArgs) -> PrintedCommand {
     let command = args.paths.iter().fold(PrintedCommand::new("audit"), |command, path| path.add_to(command));
-    command.opening(&args.reading.opening())
+    command.options("--before", args.before.time.map(|time| time.to_string())).opening(&args.reading.opening())
 }
 
 /// Returns the command that continues the restore.

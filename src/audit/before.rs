@@ -1,0 +1,53 @@
+//! Prepares an audit of the last restore points before a time.
+//!
+//! The checks of an audit are about the newest backups. A first audit therefore finds the points, and a second one gets
+//! only the backups up to them. A cluster or series without a point keeps all its backups, so that it is still reported.
+
+use std::collections::BTreeSet;
+
+use jiff::Timestamp;
+use veritar_history::cluster::AuditedArchive as _;
+use veritar_history::document::ArchiveRecord;
+
+use crate::assessment::Audit;
+use crate::observations::Observations;
+use crate::packed::PackedRecords;
+
+/// Says which backups of one cluster or series the second audit must leave out, and which it must have.
+#[derive(Debug, Default)]
+pub(crate) struct Cutoff {
+    /// The paths of the backups after the last point.
+    pub(crate) later: Vec<String>,
+    /// The paths of the backups that stay, whatever their time is.
+    pub(crate) kept: Vec<String>,
+}
+
+/// Removes the backups after the points that the `first` audit has found. Returns how many of them exist.
+pub(crate) fn remove_later_backups(
+    first: &Audit,
+    before: Timestamp,
+    records: &mut Vec<ArchiveRecord>,
+    packed: &mut PackedRecords,
+    observed: &mut Observations,
+) -> usize {
+    let of_series: Vec<Cutoff> = first.series.listed.iter().map(|series| series.cutoff()).collect();
+    let cutoffs = || first.sets.iter().map(|set| &set.cutoff).chain(&of_series);
+    let later: BTreeSet<&String> = cutoffs().flat_map(|cutoff| &cutoff.later).collect();
+    let kept: BTreeSet<&String> = cutoffs().flat_map(|cutoff| &cutoff.kept).collect();
+    let is_later = |path: &String, time: Option<Timestamp>| {
+        !kept.contains(path) && (later.contains(path) || time.is_some_and(|time| time >= before))
+    };
+
+    let is_kept: Vec<bool> = records.iter().map(|record| !is_later(&record.source, record.taken())).collect();
+    let removed = records.iter().zip(&is_kept).filter(|(record, is_kept)| !**is_kept && !record.is_deleted).count();
+    let mut decisions = is_kept.iter();
+    records.retain(|_| decisions.next() == Some(&true));
+    packed.retain(&is_kept);
+    observed.skipped.retain(|file| !is_later(&file.path, file.modified));
+
+    // What has happened to a job since then says nothing about its earlier backups.
+    for receipt in records.iter_mut().filter_map(|record| record.receipt.as_mut()) {
+        (receipt.vanished_successor, receipt.failed_successor) = (None, None);
+    }
+    removed
+}
