@@ -7,11 +7,11 @@ on:
   workflow_dispatch:
 permissions: {}
 jobs:
-  verify:
+  audit:
     runs-on: [self-hosted, backups]
     steps:
-      - name: Verify all backups
+      - name: Audit all backups
         env:
           BACKUP_PASSPHRASE: ${{ secrets.BACKUP_PASSPHRASE }}
           VERITAR_PASSPHRASE_COMMAND: printenv BACKUP_PASSPHRASE
-        run: veritar verify /backups --max-age 26h --format github
+        run: veritar audit /backups --max-age 26h --format github

@@ -3,7 +3,7 @@
 apiVersion: batch/v1
 kind: CronJob
 metadata:
-  name: verify-backups
+  name: audit-backups
 spec:
   schedule: "17 6 * * *"
   concurrencyPolicy: Forbid
@@ -25,7 +25,7 @@ spec:
             - name: veritar
               # Build the image from packaging/container, and push it to your registry.
               image: registry.example.com/veritar:0.2.0
-              args: [verify, /backups, --max-age, 26h, --passphrase-file, /run/secrets/veritar/passphrase]
+              args: [audit, /backups, --max-age, 26h, --passphrase-file, /run/secrets/veritar/passphrase]
               resources:
                 requests: { cpu: "1", memory: 256Mi }
                 limits: { memory: 1Gi }

@@ -10,22 +10,23 @@ work=$(mktemp -d)
 trap 'rm -rf "$work"' EXIT
 cd "$work"
 
-# Each directory gets two weeks of backups. The newest backup of the site lacks its database.
-mkdir backups site wiki
-seq 90000 > site/code
-seq 20000 > wiki/pages
-gzip -dc "$root/corpus/good/shop.db.gz" > site/shop.db
-for days_ago in {13..0}; do
-    [ "$days_ago" != 0 ] || rm site/shop.db
-    day=$(date -u -d "$days_ago days ago" +%F)
-    for name in site wiki; do
-        echo "$day" >> "$name/log"
-        tar -czf "backups/$name-$day.tar.gz" --mtime "$day UTC" "$name"
-    done
+# The sample cluster gets a month of nightly backups. One night is missed, and one backup of UCP is truncated.
+mkdir backups ucp
+tar -C ucp -xf "$root"/corpus/cluster/ucp-*.tgz
+for days_ago in {30..0}; do
+    [ "$days_ago" != 9 ] || continue
+    start=$(($(date +%s) - days_ago * 86400 - 3 * 3600))
+    name() { echo "backups/$1-$(date -u -d "@$((start + $2))" +%FT%H%M%SZ).tgz"; }
+    cp "$root"/corpus/cluster/swarm-*.tgz "$(name swarm 0)"
+    mv ucp/ucp-backup/* "ucp/ucp-backup/$((start + 300))000"
+    tar -C ucp -czf "$(name ucp 300)" .
+    [ "$days_ago" != 3 ] || truncate --size 2000 "$(name ucp 300)"
+    cp "$root"/corpus/cluster/dtr-*.tgz "$(name dtr 600)"
+    cp "$root"/corpus/cluster/images-*.tgz "$(name images 900)"
 done
 
-# The relative path keeps the temporary directory out of the picture. Exit code 1 is the expected "not ready".
-"$program" audit backups --report html=report.html > /dev/null || [ $? = 1 ]
+# The relative path keeps the temporary directory out of the picture.
+"$program" audit backups --severity rule/not-encrypted=info --report html=report.html > /dev/null
 
 options=(--headless --disable-gpu --hide-scrollbars --user-data-dir="$work/profile" --no-first-run)
 options+=(--disable-background-networking --disable-component-update --host-resolver-rules='MAP * ~NOTFOUND')
@@ -33,4 +34,4 @@ options+=(--disable-background-networking --disable-component-update --host-reso
 options+=(--disable-partial-raster --virtual-time-budget=2000)
 # Chromium's sandbox does not support root.
 [ "$(id -u)" != 0 ] || options+=(--no-sandbox)
-chromium "${options[@]}" --window-size=1000,642 --screenshot="$root/docs/images/report.png" "file://$work/report.html"
+chromium "${options[@]}" --window-size=1100,900 --screenshot="$root/docs/images/report.png" "file://$work/report.html"

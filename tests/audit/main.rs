@@ -4,6 +4,7 @@
 #![expect(clippy::print_stdout, reason = "the harness shows what a failed test has printed")]
 #![expect(unreachable_pub, reason = "the modules of a test program are not exported")]
 
+mod certificates;
 mod clusters;
 mod histories;
 mod images;
@@ -15,6 +16,7 @@ mod rehearse;
 mod report;
 mod rescue;
 mod restore;
+mod restore_earlier;
 mod restore_extraction;
 mod restore_registry;
 mod restore_ucp;

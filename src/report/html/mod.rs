@@ -18,6 +18,7 @@ const STYLE: &str = include_str!("style.css");
 const SCRIPT: &str = concat!(
     include_str!("script.js"),
     include_str!("summary.js"),
+    include_str!("points.js"),
     include_str!("time.js"),
     include_str!("contents.js"),
     include_str!("rows.js"),

@@ -195,11 +195,12 @@ function rowSection(groups) {
   const choice = (each) => element("label", {},
     element("input", { type: "radio", name: "view", checked: each === view, change: () => choose(each) }), each.title);
   choose(view);
-  return element("section", { "aria-labelledby": "rows" },
-    element("h2", { id: "rows" }, "All archives and findings"),
+  // An audit has its table of days, so this one is folded.
+  return element("section", { "aria-labelledby": "rows" }, element("details", { open: !report.sets, class: "optional" },
+    element("summary", {}, element("h2", { id: "rows" }, "All archives and findings")),
     element("div", { class: "controls" },
       element("fieldset", {}, element("legend", {}, "Show"), views.map(choice)),
       element("label", { class: "search" }, element("span", {}, "Search (rows with all words)"), search),
       element("label", {}, filterTitle, filter)),
-    count, table.note, table.region);
+    count, table.note, table.region));
 }

@@ -155,6 +155,7 @@ function readGroups() {
     history: set.history.map(read),
     steps: set.lossy_steps ?? set.steps,
     findings: set.findings,
+    ...readPoints(set),
   }));
   return worstFirst([...clusters, ...(report.series ?? []).map((series) => seriesGroup(series, read))]);
 }
@@ -185,6 +186,7 @@ function seriesGroup(series, read) {
     contents: series.contents,
     lostItems: series.lost_items ?? [],
     steps: series.steps,
+    ...readPoints(series),
     findings: series.findings.map((finding) => ({ ...finding, series: series.name })),
   };
 }
@@ -419,6 +421,15 @@ function leadOf(finding) {
   return (finding.archive && finding.rank.plain_cause) || finding.message;
 }
 
+/** Leads to the steps of a group, and unfolds them. */
+function stepsLink(index, label) {
+  const unfold = () => {
+    const details = document.getElementById(`steps-${index}`)?.closest("details");
+    if (details) details.open = true;
+  };
+  return element("a", { href: `#steps-${index}`, click: unfold }, label);
+}
+
 /** What to do first: follow the advice of the worst findings, or restore what is left. */
 function advice(allGroups) {
   // Series that do not count come last, so the other groups keep their positions.
@@ -431,7 +442,7 @@ function advice(allGroups) {
     prose(`The backups are from ${minute(restoredTime(group))}. This loses:`),
     element("ul", {}, group.losses.map((loss) => element("li", {}, prose(loss)))),
     ...lastCopies(group),
-    element("a", { href: `#steps-${groups.indexOf(group)}` }, "How to restore it")));
+    stepsLink(groups.indexOf(group), "How to restore it")));
   const findings = groupFindings(groups.flatMap((group) => group.findings));
   const [errors, warnings] = ["error", "warning"].map((severity) => findings.filter((finding) => finding.severity === severity));
   const isGood = STATES[report.verdict] === "good";
@@ -451,8 +462,7 @@ function advice(allGroups) {
   const steps = problems.filter((group) => group.findings.length > 0).slice(0, 3).map(step);
   return [
     isGood && report.sets && groups.length === 1 &&
-      element("p", {}, `The backups are from ${minute(Math.min(...timesOf(groups[0].parts)))}; they do not contain later changes. `,
-        element("a", { href: "#steps-0" }, "How to restore them")),
+      element("p", {}, "A restore loses the changes after the last restore point. ", stepsLink(0, "How to restore it")),
     isGood && report.not_checked && element("p", {}, prose(report.not_checked.join(" "))),
     isGood && warnings.length > 0 && element("p", {}, `${plural(warnings.flatMap((group) => group.findings).length, "warning")}, explained below.`),
     steps.length > 0 && [
@@ -470,7 +480,7 @@ function groupSection(group, index, groups) {
   // The only note about a series says that its completeness was not checked.
   const shown = group.findings.filter((finding) => finding.severity !== "info" || group.isSeries);
   const findings = !isSingle && shown.length > 0 && element("section", {}, element("h3", {}, "Findings"), findingList(shown));
-  const steps = group.steps.length > 0 && element("section", {}, element("details", { open: isOnly },
+  const steps = group.steps.length > 0 && element("section", {}, element("details", { class: "optional" },
     element("summary", {}, element("h3", { id: `steps-${index}` }, "How to restore it"), ` ${plural(group.steps.length, "step")}`),
     stepList(group.steps)));
   return element("section", { "aria-labelledby": `group-${index}` },
@@ -479,14 +489,17 @@ function groupSection(group, index, groups) {
       group.verdict && state(group.verdict, group.verdict.replace("-", " ")), isSingle && state(group.history[0].verdict)),
     isSingle && archiveDetail(group.history[0]),
     group.isUncounted && element("p", { class: "quiet" }, prose("This series does not count for the verdict. `--all-series` includes it.")),
-    report.sets && !group.isSeries && partTable("The newest backup of each part", group.parts),
-    group.isSeries && [group.parts.length > 0 && partTable("The newest backup", group.parts, "Backup"), contentTable(group), timeLine(group)],
+    report.sets && pointSection(group, isOnly),
+    findings,
+    report.sets && group.parts.length > 0 && element("section", {},
+      element("h3", {}, group.isSeries ? "The newest backup" : "The newest set"),
+      group.isSeries ? partTable("The newest backup", group.parts, "Backup") : partTable("The newest backup of each part", group.parts)),
     group.earlier.length > 0 && element("section", {},
       element("h3", {}, "An earlier set that passed and can be restored instead"),
       partTable("The earlier set", group.earlier)),
-    // A set that is ready has nothing but warnings, which can wait.
-    group.verdict === "ready" ? [steps, findings] : [findings, steps],
-    !group.isSeries && timeLine(group),
+    steps,
+    group.isSeries && contentTable(group),
+    timeLine(group),
     coverageList(group.isSeries ? group.toRestore.slice(-1) : group.parts, isOnly));
 }
 
@@ -494,7 +507,8 @@ function showReport() {
   const written = document.querySelector("time");
   written.textContent = minute(Date.parse(written.dateTime));
   const groups = readGroups();
-  document.getElementById("summary").append(element("div", {}, element("p", {}, overview(groups)), summaryTable(groups), advice(groups)));
+  const glance = report.sets && groups.length === 1 ? [pointFigures(groups[0]), dayStrip(groups[0], true)] : summaryTable(groups);
+  document.getElementById("summary").append(element("div", {}, element("p", {}, overview(groups)), glance, advice(groups)));
   // The list of findings shows so few of one archive already.
   const isShown = !report.sets && report.archives.length === 1 && groups[0].findings.length <= MAX_MESSAGES;
   const sections = [...groups.map(groupSection), ...(isShown ? [] : [rowSection(groups)])];
@@ -508,6 +522,6 @@ function showReport() {
     page.className = "";
   });
   addEventListener("beforeprint", () => {
-    for (const details of page.querySelectorAll("section details")) details.open = true;
+    for (const details of page.querySelectorAll("section details:not(.optional)")) details.open = true;
   });
 }

@@ -31,17 +31,18 @@ function summaryRow(group, index) {
     cell("result", state(group.verdict, group.verdict.replace("-", " ")),
       group.isUncounted && element("div", { class: "quiet small" }, "does not count")),
     cell("newest", newest ? [minute(newest.time), " ", age(newest.time)] : "none"),
+    cell("recent", dayStrip(group, false),
+      group.restorableUntil && element("div", { class: "quiet small" }, `restorable until ${group.restorableUntil.slice(0, 10)}`)),
     cell("size", newest?.archive.bytes === undefined ? "–" : size(newest.archive.bytes)),
     cell("problem small", problem && [problem.severity === "warning" && [state("warning"), " "], prose(problem.message)]));
 }
 
 function summaryTable(groups) {
-  // The page of a single cluster begins with the table of its parts.
-  if (groups.length < 2 && !groups[0]?.isSeries) return undefined;
+  if (groups.length < 2) return undefined;
   const subject = groups.every((group) => group.isSeries) ? "Series" : "Cluster or series";
   const heading = (title, kind) => element("th", { role: "columnheader", scope: "col", class: kind }, title);
   return element("div", { class: "summary" }, element("table", { role: "table", "aria-label": "Summary of the audit" },
     element("thead", { role: "rowgroup" }, element("tr", { role: "row" },
-      heading(subject), heading("Verdict"), heading("Newest backup"), heading("Size", "size"), heading("First problem"))),
+      heading(subject), heading("Verdict"), heading("Newest backup"), heading("Recent days"), heading("Size", "size"), heading("First problem"))),
     element("tbody", { role: "rowgroup" }, groups.map(summaryRow))));
 }

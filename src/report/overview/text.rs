@@ -123,10 +123,11 @@ fn rows(archive: &ShownArchive, room: usize) -> Vec<(&str, String)> {
 
 /// Returns a row for each of the certificates that expire first. Several members often have the same one.
 fn certificate_rows(archive: &ShownArchive, room: usize) -> Vec<(&'static str, String)> {
-    let distinct: BTreeSet<_> = archive.certificates.iter().map(|own| (own.not_after, &own.subject)).collect();
+    let all = archive.certificates.iter().map(|own| (own.not_after, &own.subject, own.blocks_restore));
+    let distinct: BTreeSet<_> = all.collect();
     let mut rows = Vec::new();
-    for (end, subject) in distinct.iter().take(MAX_CERTIFICATES) {
-        let start = format!("until {}: ", end.day());
+    for (end, subject, blocks_restore) in distinct.iter().take(MAX_CERTIFICATES) {
+        let start = format!("until {}{}: ", end.day(), if *blocks_restore { "" } else { " (not needed)" });
         let subject = end_of(&escaped_message(subject), room.saturating_sub(start.len()));
         rows.push((if rows.is_empty() { "certificates" } else { "" }, start + &subject));
     }

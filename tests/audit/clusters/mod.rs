@@ -3,4 +3,5 @@
 mod healthy;
 mod law;
 mod mishaps;
+mod points;
 mod site;

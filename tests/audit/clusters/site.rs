@@ -81,7 +81,7 @@ impl Default for Run {
     }
 }
 
-fn start(part: PartKind, night: usize) -> Timestamp {
+pub fn start(part: PartKind, night: usize) -> Timestamp {
     LAST_RUN - SignedDuration::from_hours(24 * night as i64) + SignedDuration::from_mins(10 * part as i64)
 }
 

@@ -13,6 +13,7 @@ mod losses;
 mod mail;
 mod memory;
 mod model;
+mod points;
 mod policy;
 mod real_programs;
 mod schedules;

@@ -32,19 +32,17 @@ fn manual_pages_are_valid() {
 }
 
 #[test]
-fn systemd_accepts_the_units_of_verify() {
+fn systemd_accepts_the_units_of_verify_and_audit() {
     if !program("systemd-analyze") {
         return;
     }
     let folder = scratch();
-    for unit in ["veritar-verify@.service", "veritar-verify@.timer"] {
+    for unit in ["veritar-verify@.service", "veritar-verify@.timer", "veritar-audit@.service", "veritar-audit@.timer"] {
         let text = fs::read_to_string(root().join("packaging/systemd").join(unit)).unwrap();
-        // Manual pages are not installed here.
-        let text =
-            text.replace("/usr/bin/veritar", veritar_path()).replace("Documentation=man:veritar-verify(1)\n", "");
+        let text = text.replace("/usr/bin/veritar", veritar_path());
         fs::write(folder.path().join(unit), text).unwrap();
     }
-    let settings = folder.path().join("veritar-verify@.service.d");
+    let settings = folder.path().join("veritar-audit@.service.d");
     fs::create_dir(&settings).unwrap();
     fs::copy(root().join("examples/systemd.conf"), settings.join("passphrase.conf")).unwrap();
     let analyze = |arguments: &[&str]| {
@@ -53,15 +51,17 @@ fn systemd_accepts_the_units_of_verify() {
         let text = String::from_utf8_lossy(&output.stdout).into_owned() + &String::from_utf8_lossy(&output.stderr);
         (output.status.success(), text)
     };
-    for unit in ["veritar-verify@backups.timer", "veritar-verify@backups.service"] {
+    for unit in ["verify@backups.timer", "verify@backups.service", "audit@backups.timer", "audit@backups.service"] {
+        let unit = &format!("veritar-{unit}");
         let (is_good, text) = analyze(&["verify", "--man=no", unit]);
         let complaints: Vec<&str> = text.lines().filter(|line| line.contains("veritar")).collect();
         assert!(is_good && complaints.is_empty(), "{unit}: {text}");
     }
     // 10 stands for a service without any protection, and 2 is the best tenth of those that come with Debian.
-    let unit = folder.path().join("veritar-verify@.service");
-    let (is_good, text) = analyze(&["security", "--offline=yes", "--threshold=20", unit.to_str().unwrap()]);
-    assert!(is_good, "{text}");
+    for unit in ["veritar-verify@.service", "veritar-audit@.service"].map(|name| folder.path().join(name)) {
+        let (is_good, text) = analyze(&["security", "--offline=yes", "--threshold=20", unit.to_str().unwrap()]);
+        assert!(is_good, "{text}");
+    }
     // It starts and stops the engine, and must not have mounts of its own.
     let unit = root().join("packaging/systemd/veritar-backup.service");
     let (is_good, text) = analyze(&["security", "--offline=yes", "--threshold=45", unit.to_str().unwrap()]);

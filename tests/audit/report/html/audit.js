@@ -5,6 +5,7 @@ addEventListener("load", async () => {
   check(all(".steps").some((steps) => steps.textContent.includes("Get another copy")), "the first step is missing");
   check(all("img").length === 0, "a name became markup");
   check(!one("#text").open, "the plain text is open");
+  one("#rows").closest("details").open = true;
   check(rows()[0].textContent.includes(name), "the failed archive is not first");
 
   rows()[0].querySelector("button").focus();

@@ -2,7 +2,7 @@
 
 use std::fmt::Write as _;
 use std::path::Path;
-use std::process::Output;
+use std::process::{Command, Output};
 
 use base64::Engine as _;
 use base64::prelude::BASE64_STANDARD;
@@ -21,6 +21,18 @@ const AXE: &str = concat!(env!("CARGO_TARGET_TMPDIR"), "/node_modules/axe-core/a
 
 fn veritar(folder: &Path, arguments: &[&str]) -> Output {
     launch::veritar().args(arguments).current_dir(folder).output().unwrap()
+}
+
+/// Returns a headless browser whose profile is in `directory`.
+fn browser(directory: &Path) -> Command {
+    let mut browser = tool("chromium");
+    browser.args(["--headless", "--disable-gpu", "--disable-quic", "--no-first-run", "--disable-background-networking"]);
+    browser.args(["--disable-component-update", "--disable-sync", "--enable-logging=stderr", "--window-size=1280,900"]);
+    if rustix::process::geteuid().is_root() {
+        browser.arg("--no-sandbox");
+    }
+    browser.arg(format!("--user-data-dir={}", directory.join("profile").display()));
+    browser
 }
 
 /// Opens the page with more scripts, which its policy is made to allow. The last one calls `report` with a list of
@@ -43,19 +55,7 @@ fn problems(page: &Path, checks: &str) -> Vec<String> {
     let copy = folder.path().join("page.html");
     std::fs::write(&copy, text).unwrap();
 
-    let mut browser = tool("chromium");
-    browser.args([
-        "--headless",
-        "--disable-gpu",
-        "--disable-quic",
-        "--no-first-run",
-        "--disable-background-networking",
-    ]);
-    browser.args(["--disable-component-update", "--disable-sync", "--enable-logging=stderr", "--window-size=1280,900"]);
-    if rustix::process::geteuid().is_root() {
-        browser.arg("--no-sandbox");
-    }
-    browser.arg(format!("--user-data-dir={}", folder.path().join("profile").display()));
+    let mut browser = browser(folder.path());
     browser.args(["--virtual-time-budget=60000", "--dump-dom"]).arg(&copy);
     let output = browser.output().unwrap();
     let (shown, log) = (String::from_utf8_lossy(&output.stdout), String::from_utf8_lossy(&output.stderr));
@@ -225,6 +225,32 @@ fn an_audit_begins_with_a_table_of_its_series() {
 
     let found = problems(&page, include_str!("series.js"));
     assert!(found.is_empty(), "{found:#?}");
+}
+
+#[test]
+fn a_quarter_of_a_cluster_begins_with_its_restore_points_and_prints_on_six_pages() {
+    if !program("chromium") {
+        return;
+    }
+    // UCP's backup states its own time, so the nights are Swarm's and the registry's. The second last one is missed.
+    let shell = Shell::new(&format!(
+        r#"mkdir b
+        for ago in 0 $(seq 2 91); do for part in swarm dtr images; do
+            cp '{}'/cluster/$part-* b/$part-$(date -u -d "$ago days ago" +%F).tgz
+        done; done"#,
+        corpus().display()
+    ));
+    shell.ok("veritar audit b --parts swarm,dtr,images --report html=page.html");
+    let directory = tempfile::tempdir().unwrap();
+    let page = directory.path().join("page.html");
+    std::fs::write(&page, shell.read("page.html")).unwrap();
+    let found = problems(&page, include_str!("points.js"));
+    assert!(found.is_empty(), "{found:#?}");
+
+    let pdf = directory.path().join("page.pdf");
+    browser(directory.path()).arg(format!("--print-to-pdf={}", pdf.display())).arg(&page).output().unwrap();
+    let pages = regex::bytes::Regex::new(r"/Type /Page\b").unwrap().find_iter(&std::fs::read(pdf).unwrap()).count();
+    assert!((2..=6).contains(&pages), "{pages} pages");
 }
 
 #[test]

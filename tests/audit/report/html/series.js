@@ -3,12 +3,12 @@ addEventListener("load", async () => {
   const table = all(".summary tbody tr").map((row) => [...row.cells].map((cell) => cell.textContent));
   check(table.length === 20, `the table has ${table.length} rows`);
 
-  const [[name, verdict, newest, bytes, problem], ...others] = table;
+  const [[name, verdict, newest, , bytes, problem], ...others] = table;
   check(name === "wiki-*" && verdict === "not ready", `the first row is ${name}, ${verdict}`);
   check(/^\d{4}-\d\d-\d\d.* [23] days old$/.test(newest), `the newest backup is ${newest}`);
   check(bytes === "900 bytes", `the size is ${bytes}`);
   check(problem.includes("wiki-"), `the problem is ${problem}`);
-  check(others.every((cells) => cells[1] === "ready" && cells[4] === ""), "a healthy series has a problem");
+  check(others.every((cells) => cells[1] === "ready" && cells[5] === ""), "a healthy series has a problem");
 
   const headings = all("main .heading h2");
   all(".summary a").forEach((link, index) => {

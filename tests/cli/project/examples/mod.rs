@@ -1,4 +1,4 @@
-//! The files in `examples/`: schemas of others accept them, and their commands verify a folder of backups. The
+//! The files in `examples/`: schemas of others accept them, and their commands audit a directory of backups. The
 //! workflows of this project.
 
 mod frozen;
@@ -26,7 +26,7 @@ const EXAMPLES: &[(&str, &str, bool)] = &[
 
 #[test]
 #[ignore = "nightly: runs every example"]
-fn examples_are_valid_and_verify_backups() {
+fn examples_are_valid_and_audit_backups() {
     for (name, variable, is_file) in EXAMPLES {
         let Some(commands) = commands_in(&root().join("examples").join(name)) else { return };
         assert_eq!(commands.lines().count(), 1, "{name}: {commands}");
@@ -35,11 +35,13 @@ fn examples_are_valid_and_verify_backups() {
         let backups = folder.path().join("backups");
         fs::create_dir(&backups).unwrap();
         let archive = at(ENCRYPTED_UCP);
-        fs::copy(&archive, backups.join("good.tar.gpg")).unwrap();
+        fs::copy(&archive, backups.join("ucp-1.tar.gpg")).unwrap();
         let secret = if *is_file { passphrase() } else { fs::read_to_string(passphrase()).unwrap() };
+        let results = scratch();
         // The sample backup is from 2021.
-        assert_eq!(run(&commands, folder.path(), &backups, variable, &secret).status.code(), Some(1), "{name}");
-        let commands = commands.replace("26h", "99999d");
+        let too_strict = commands.replace("26h", "26h --parts ucp").replace("--results /var/lib/veritar", "");
+        assert_eq!(run(&too_strict, folder.path(), &backups, variable, &secret).status.code(), Some(1), "{name}");
+        let commands = commands.replace("26h", "99999d --parts ucp").replace("/var/lib/veritar", results.path().to_str().unwrap());
         let verify = || run(&commands, folder.path(), &backups, variable, &secret);
         let output = verify();
         let complaint = String::from_utf8_lossy(&output.stderr);
@@ -49,7 +51,7 @@ fn examples_are_valid_and_verify_backups() {
         assert_eq!(fs::read_dir(folder.path()).unwrap().count(), 1 + usize::from(commands.contains("--report")));
 
         let bytes = fs::read(&archive).unwrap();
-        fs::write(backups.join("truncated.tar.gpg"), &bytes[..bytes.len() - 100]).unwrap();
+        fs::write(backups.join("ucp-2.tar.gpg"), &bytes[..bytes.len() - 100]).unwrap();
         let output = verify();
         assert_eq!(output.status.code(), Some(1), "{name}");
         assert!(!output.stdout.is_empty(), "{name}");
