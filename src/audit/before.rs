@@ -1,7 +1,7 @@
 //! Prepares an audit of the last restore points before a time.
 //!
 //! The checks of an audit are about the newest backups. A first audit therefore finds the points, and a second one gets
-//! only the backups up to them. A cluster or series without a point keeps all its backups, so that it is still reported.
+//! only the backups up to them. A cluster or series without a point keeps its backups, so that it is still reported.
 
 use std::collections::BTreeSet;
 
@@ -12,15 +12,7 @@ use veritar_history::document::ArchiveRecord;
 use crate::assessment::Audit;
 use crate::observations::Observations;
 use crate::packed::PackedRecords;
-
-/// Says which backups of one cluster or series the second audit must leave out, and which it must have.
-#[derive(Debug, Default)]
-pub(crate) struct Cutoff {
-    /// The paths of the backups after the last point.
-    pub(crate) later: Vec<String>,
-    /// The paths of the backups that stay, whatever their time is.
-    pub(crate) kept: Vec<String>,
-}
+use crate::points::Cutoff;
 
 /// Removes the backups after the points that the `first` audit has found. Returns how many of them exist.
 pub(crate) fn remove_later_backups(

@@ -5,6 +5,15 @@ use veritar_core::code::{self, OnError, Severity};
 use veritar_core::{CertificateTime, Finding, Location};
 use veritar_history::document::ArchiveRecord;
 
+/// Says which backups of one cluster or series an audit with `--before` must leave out, and which it must have.
+#[derive(Debug, Default)]
+pub(crate) struct Cutoff {
+    /// The paths of the backups after the last point.
+    pub(crate) later: Vec<String>,
+    /// The paths of the backups that stay, whatever their time is.
+    pub(crate) kept: Vec<String>,
+}
+
 /// A ready backup of a series, or a set of ready backups of a cluster that fit together.
 #[derive(Debug, Clone)]
 pub(crate) struct RestorePoint {

@@ -33,7 +33,7 @@ const STRICTER: [(&str, &str, &str); 19] = [
 const WRONG_DIGEST: &str = "md5:00000000000000000000000000000000";
 
 /// These can accept more, or choose what is checked.
-const WEAKER: &str = "accept-loss allow-unauthenticated allow-unknown at cluster config exclude-path full group \
+const WEAKER: &str = "accept-loss allow-unauthenticated allow-unknown at before cluster config exclude-path full group \
     ignore-cluster ignore-series incremental inside limit merge merge-timeout not-cluster openssl-enc partition \
     passphrase-command passphrase-credential passphrase-fd passphrase-file print-config secret-key series skip-content \
     unlock-key-file";

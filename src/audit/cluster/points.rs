@@ -8,10 +8,9 @@ use jiff::{SignedDuration, Timestamp};
 use super::parts::CheckedPart;
 use super::restore::Fit;
 use super::selection::{Candidates, DatedSet, Pool};
-use crate::before::Cutoff;
 use crate::options::AuditOptions;
 use crate::part::Part;
-use crate::points::RestorePoint;
+use crate::points::{Cutoff, RestorePoint};
 
 /// Returns the points, oldest first.
 pub(super) fn restore_points(

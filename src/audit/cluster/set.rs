@@ -10,9 +10,8 @@ use veritar_history::cluster::{AuditedArchive as _, PartKind};
 use veritar_history::document::{ArchiveRecord, Overall};
 use veritar_steps::{ClusterRestore, RestoreTarget, Step, UserOptions, flaws, rescue};
 
-use crate::before::Cutoff;
 use crate::part::Part;
-use crate::points::{RestorePoint, end_of_set};
+use crate::points::{Cutoff, RestorePoint, end_of_set};
 use crate::readiness::Readiness;
 use crate::record::{RestoreLoss, describe_flaws, offer_flawed};
 

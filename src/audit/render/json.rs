@@ -27,7 +27,7 @@ pub struct AuditDocument<'a> {
     tool: Tool,
     /// `ready`, `not-ready` or `undecided`.
     verdict: &'static str,
-    /// The time in `--before` (RFC 3339). The report then leaves out the backups after the last restore point before it.
+    /// The time in `--before` (RFC 3339). The report leaves out the backups after the last restore point before it.
     #[serde(skip_serializing_if = "Option::is_none")]
     #[schemars(with = "Option<String>")]
     before: Option<Timestamp>,

@@ -15,7 +15,7 @@ use crate::series::Series;
 #[derive(Debug, Serialize, JsonSchema)]
 pub(super) struct PointsDocument<'a> {
     /// The backups that are ready, or the complete sets of such backups, oldest first.
-    #[schemars(default)]
+    #[schemars(skip_serializing_if = "Vec::is_empty")]
     restore_points: Vec<PointDocument<'a>>,
     /// The longest time between two restore points, or since the last one. Absent if there is no point.
     #[serde(skip_serializing_if = "Option::is_none")]

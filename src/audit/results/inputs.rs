@@ -176,6 +176,7 @@ pub(super) fn list_settings(options: &ReadOptions) -> String {
 pub(super) fn overview_settings(options: &VerifyOptions, reading: &ReadSettings<'_>) -> String {
     let mut options = options.clone();
     (options.read.hashes, options.read.archive_hashes) = (HashAlgorithms::NONE, HashAlgorithms::NONE);
+    options.read.blobs = true;
     if options.selection == RuleSelection::AutoOrLast && !options.rules.iter().any(|rules| rules.is_addition()) {
         options.rules.pop();
         options.selection = RuleSelection::Auto;

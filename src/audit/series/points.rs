@@ -5,8 +5,7 @@ use veritar_core::CertificateTime;
 use veritar_history::document::ArchiveRecord;
 
 use super::{Backup, Series};
-use crate::before::Cutoff;
-use crate::points::{RestorePoint, end_of_chain};
+use crate::points::{Cutoff, RestorePoint, end_of_chain};
 
 impl Series {
     /// Returns the points, oldest first.

@@ -135,7 +135,7 @@ pub(crate) struct Audit {
     ///
     /// A product restores only backups of its own major and minor version. The audit therefore compares the version of
     /// the backup with this version. This option can be repeated.
-    #[arg(long, value_name = "PART=VERSION", help_heading = "Requirements")]
+    #[arg(long, value_name = "PART=VERSION", help_heading = "Requirements", hide_short_help = true)]
     pub(crate) target_version: Vec<String>,
     /// Store results here, and reuse them
     ///

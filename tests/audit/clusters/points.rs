@@ -109,7 +109,8 @@ fn a_night_with_a_wiped_registry_is_no_point_although_the_next_one_is() {
     site.write([4], &[Dtr, Images], &Run { kept_images: 31..32, ..Run::default() });
     let audit = site.audit(&[]);
     let times = audit.report["sets"][0]["restore_points"].as_array().unwrap().iter().map(|point| &point["time"]);
-    let expected: Vec<String> = (0..12).rev().filter(|night| *night != 4).map(|night| start(Swarm, night).to_string()).collect();
+    let expected: Vec<String> =
+        (0..12).rev().filter(|night| *night != 4).map(|night| start(Swarm, night).to_string()).collect();
     assert_eq!(Vec::from_iter(times), Vec::from_iter(&expected));
     assert_eq!(audit.report["sets"][0]["longest_gap"]["seconds"], 48 * 3600);
 

@@ -76,19 +76,19 @@ fn a_point_of_an_increment_has_its_whole_chain() {
     let shell = Shell::new(
         "mkdir b data; seq 9000 > data/orders
          for day in 1 2 3 4; do
-             echo $day > data/day-$day; tar -czf b/shop-2030-01-0$day.tar.gz --listed-incremental snapshot data
+             echo $day > data/day-$day; tar -czf b/shop-2026-01-0$day.tar.gz --listed-incremental snapshot data
          done
-         truncate -s 100 b/shop-2030-01-03.tar.gz",
+         truncate -s 100 b/shop-2026-01-03.tar.gz",
     );
-    let (exit, report) = json_of(&shell, "veritar audit b --at 2030-01-05");
-    let chain = json!(["b/shop-2030-01-01.tar.gz", "b/shop-2030-01-02.tar.gz"]);
+    let (exit, report) = json_of(&shell, "veritar audit b --at 2026-01-05");
+    let chain = json!(["b/shop-2026-01-01.tar.gz", "b/shop-2026-01-02.tar.gz"]);
     let points = report["series"][0]["restore_points"].as_array().unwrap();
     assert_eq!((exit, points.len(), &points[1]["archives"]), (1, 2, &chain));
 
     let rehearse = "veritar rehearse b --work-dir . --format json --before";
-    let rehearsal: Value = serde_json::from_str(&shell.ok(&format!("{rehearse} 2030-01-05"))).unwrap();
+    let rehearsal: Value = serde_json::from_str(&shell.ok(&format!("{rehearse} 2026-01-05"))).unwrap();
     assert_eq!(rehearsal["archives"][0]["source"], chain[1]);
-    shell.fails(&format!("{rehearse} 2029-12-01"), 1, &["no restore point before"]);
+    shell.fails(&format!("{rehearse} 2025-12-01"), 1, &["no restore point before"]);
 }
 
 #[test]

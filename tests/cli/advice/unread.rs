@@ -54,9 +54,15 @@ proptest! {
 
         // An end marker with only one of its blocks is a warning, because no member can be missing.
         let fails = shell.run(&format!("veritar verify --allow-unknown {damaged}")).0 != 0;
+        let real_paths = shell.ok(&format!("tar -tf {intact}"));
         for sides in [format!("{intact} {damaged}"), format!("{damaged} {intact}")] {
             let (exit, diff) = json(&shell, &format!("diff {sides}"));
-            let is_absence = |difference: &&Value| difference["change"] != "changed";
+            // Damage in a compressed stream can also make up a name, if the checksum of its header stays the same.
+let is_real = |difference: &Value| {
+    let path = difference["old"]["path"].as_str().or(difference["new"]["path"].as_str());
+    path.is_some_and(|path| real_paths.lines().any(|real| real.trim_end_matches('/') == path))
+};
+let is_absence = |difference: &&Value| difference["change"] != "changed" && is_real(difference);
             prop_assert_eq!(diff["differences"].as_array().into_iter().flatten().find(is_absence), None);
             prop_assert!(exit != 0 || !fails);
         }

@@ -130,6 +130,7 @@ fn an_archive_without_objects_is_no_empty_cluster() {
     shell.fails("veritar list --objects plain.tar", 3, &["objects/no-store"]);
     shell.fails("veritar diff --objects before.tar.zst plain.tar", 3, &["objects/no-store"]);
     shell.fails("veritar cat --objects images.tgz registry/library/web:2.0", 3, &["--metadata"]);
+    shell.fails("veritar cat --objects dtr.tgz registry/library/web:2.0", 3, &["objects/unknown"]);
     shell.fails("veritar find --objects stripe_key plain.tar", 1, &[]);
     shell.fails("veritar diff --objects saved.jsonl after.tar.zst", 2, &["saved listing"]);
     shell.fails("veritar find --content stripe_key before.tar.zst", 1, &["add --objects"]);

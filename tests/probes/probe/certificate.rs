@@ -191,7 +191,11 @@ fn validity_agrees_with_openssl() {
     for seconds in [now - 3 * 365 * day, now - day, now + day, now + 399 * day, now + 401 * day, now + 9000 * day] {
         let verified = openssl.try_run(&format!("verify -attime {seconds} -CAfile a.crt a.crt"));
         let result = at(&pem, seconds, &[]);
-        let expected: &[&str] = if verified.success {
+        let expires_within_a_month =
+            !openssl.try_run(&format!("verify -attime {} -CAfile a.crt a.crt", seconds + 30 * day)).success;
+        let expected: &[&str] = if verified.success && expires_within_a_month {
+            &["certificate/expires-soon"]
+        } else if verified.success {
             &[]
         } else if verified.text.contains("not yet valid") {
             &["certificate/not-yet-valid"]
@@ -204,7 +208,7 @@ fn validity_agrees_with_openssl() {
     }
     // The limits are exact to the second.
     let until: i64 = chain(&certificate(&pem))[0].not_after();
-    assert_eq!(codes(&at(&pem, until, &[])), [""; 0]);
+    assert_eq!(codes(&at(&pem, until, &[])), ["certificate/expires-soon"]);
     assert_eq!(codes(&at(&pem, until + 1, &[])), ["certificate/expired"]);
     assert_eq!(codes(&at(&pem, until - 30 * day, &[("min-days", "30")])), [""; 0]);
     assert_eq!(codes(&at(&pem, until - 30 * day + 1, &[("min-days", "30")])), ["certificate/expires-soon"]);

@@ -14,17 +14,18 @@ mod restore;
 mod size;
 mod size_ratio;
 mod stated;
+mod warnings;
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::Path;
 
 use veritar_core::code::{self, Code, Severity};
 use veritar_core::known::product;
-use veritar_core::{Finding, Location, Remedy, Subject, base_name_str, counted, escaped_short, shell_quoted};
+use veritar_core::{Finding, Location, Remedy, Subject, base_name_str, counted, shell_quoted};
 use veritar_history::cluster::PartKind;
 use veritar_history::document::{ArchiveRecord, ReceiptSummary};
 use veritar_history::judgement::{BrokenChain, Deadline, Run, start_of_chain};
-use veritar_history::{AgeLimit, ChainLink, LossCause, MaxAge, Schedule, SeriesPosition, SeriesTable, stable_path};
+use veritar_history::{AgeLimit, ChainLink, LossCause, MaxAge, Schedule, SeriesPosition, SeriesTable};
 
 pub(crate) use part::PartContext;
 use points::IncompleteBackups;
@@ -44,7 +45,6 @@ use crate::losses;
 use crate::observations::Observations;
 use crate::options::AuditOptions;
 use crate::readiness::{Readiness, readiness_of};
-use crate::run_warnings::run_warnings;
 
 /// The newest archive, and the archives that it builds on, were read completely and have no damage.
 struct Intact;
@@ -515,54 +515,6 @@ impl<'a> Checks<'a> {
             let unread =
                 explained(finding(&code::AUDIT_PART_UNREADABLE, message), why, code::AUDIT_PART_UNREADABLE.fix);
             self.findings.push(unread.into());
-        }
-    }
-
-    fn report_other_machine(&mut self, newest: &Backup) {
-        if let Some(other) = self.receipt(newest).and_then(|receipt| receipt.competing_archive.as_ref()) {
-            let (newest, other) = (newest.name(), escaped_short(other.as_bytes()));
-            let message =
-                format!("{newest} is the newest backup, but {other} from another machine may have the current data");
-            self.add(finding(&code::AUDIT_TWO_MACHINES, message));
-        }
-    }
-
-    /// Each kind of warning is repeated for one link. A file that changed during one link is also in the next.
-    fn repeat_run_warnings(&mut self, chain: &[&Backup], records: &[ArchiveRecord]) {
-        let mut repeated = Vec::new();
-        for link in chain.iter().rev() {
-            let mut warnings =
-                self.record(link).map(|record| run_warnings(record, records, &self.accepted)).unwrap_or_default();
-            warnings.retain(|warning| !repeated.contains(&warning.code));
-            repeated.push(&code::AUDIT_CHANGED_FILE);
-            for warning in warnings {
-                repeated.push(warning.code);
-                self.add(warning);
-            }
-        }
-    }
-
-    fn report_links(&mut self, newest: &Backup, record: &ArchiveRecord) {
-        if newest.is_incremental {
-            return;
-        }
-        for link in record.profile().iter().flat_map(|own| &own.bare_links) {
-            let path = stable_path(link.path.as_bytes());
-            let event = format!("{}/{path}", code::AUDIT_ONLY_LINKS.id);
-            let has_link = |other: &ArchiveRecord| {
-                other
-                    .profile()
-                    .iter()
-                    .flat_map(|own| &own.bare_links)
-                    .any(|own| stable_path(own.path.as_bytes()) == path)
-            };
-            if self.is_still_accepted(&event, has_link) {
-                continue;
-            }
-            let (link, target) = (escaped_short(link.path.as_bytes()), escaped_short(link.target.as_bytes()));
-            let message = format!("{} has hardly any files, and {link} is only a link to {target}", newest.name());
-            let warning = finding(&code::AUDIT_ONLY_LINKS, message);
-            self.add(self.accepted.offer(warning, "another job does that", &event, newest.start()));
         }
     }
 

@@ -45,10 +45,8 @@ const EXAMPLES: &str = "\
 Examples:
   # Show what changed between two backups
   veritar diff monday.tar.gz tuesday.tar.gz
-
   # Show which services, secrets, keys of etcd and tags have changed
   veritar diff --objects monday.tar.gz tuesday.tar.gz
-
   # Find the files that a backup lacks, apart from the cache
   veritar diff app.tar.gz /srv/app --exclude cache
 

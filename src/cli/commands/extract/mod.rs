@@ -45,13 +45,10 @@ const EXAMPLES: &str = "\
 Examples:
   # Extract a backup into a new directory
   veritar extract backup.tar.gz --to restored
-
   # Extract one directory and all certificates
   veritar extract backup.tar.gz app/config '*.pem' --to restored
-
   # Get an image back from the backup of a registry
   veritar extract --objects images.tar registry/shop/web:2.1 --to web
-
   # Get what is left of a damaged archive
   veritar extract backup.tar.gz --to restored --salvage
 

@@ -26,7 +26,13 @@ fn veritar(folder: &Path, arguments: &[&str]) -> Output {
 /// Returns a headless browser whose profile is in `directory`.
 fn browser(directory: &Path) -> Command {
     let mut browser = tool("chromium");
-    browser.args(["--headless", "--disable-gpu", "--disable-quic", "--no-first-run", "--disable-background-networking"]);
+    browser.args([
+        "--headless",
+        "--disable-gpu",
+        "--disable-quic",
+        "--no-first-run",
+        "--disable-background-networking",
+    ]);
     browser.args(["--disable-component-update", "--disable-sync", "--enable-logging=stderr", "--window-size=1280,900"]);
     if rustix::process::geteuid().is_root() {
         browser.arg("--no-sandbox");

@@ -95,7 +95,7 @@ impl Condition {
 
 /// Tries a quarter of the rows, so that the four tests run in parallel.
 fn assert_rows_applied(quarter: usize) {
-    if !program("openssl") || !program("gpg") {
+    if !program("openssl") || !program("gpg") || !program("zstd") {
         return;
     }
     for row in CONDITIONS.iter().skip(quarter).step_by(4) {
@@ -128,7 +128,7 @@ fn conditions_apply_in_all_commands_4() {
 
 #[test]
 fn the_shared_keys_apply_to_every_kind_of_rule() {
-    if !program("openssl") {
+    if !program("openssl") || !program("zstd") {
         return;
     }
     let keys = all_keys();

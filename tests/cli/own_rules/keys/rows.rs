@@ -61,6 +61,14 @@ pub(super) const CONDITIONS: &[Condition] = &[
         options: "--passphrase-file passphrase",
     },
     Condition {
+        keys: &["object.path", "object.count"],
+        rule: "[[object]]\npath = 'swarm/services/*'\ncount = { min = 3 }",
+        good: "night=before; pack() { zstd -dc < corpus/../tests/data/incident/$night.tar.zst; }",
+        bad: "night=after",
+        code: "rule/count",
+        ..CONDITION
+    },
+    Condition {
         keys: &["archive.end-marker"],
         rule: "archive.end-marker = 'required'",
         good: "true",

@@ -41,7 +41,8 @@ fn examples_are_valid_and_audit_backups() {
         // The sample backup is from 2021.
         let too_strict = commands.replace("26h", "26h --parts ucp").replace("--results /var/lib/veritar", "");
         assert_eq!(run(&too_strict, folder.path(), &backups, variable, &secret).status.code(), Some(1), "{name}");
-        let commands = commands.replace("26h", "99999d --parts ucp").replace("/var/lib/veritar", results.path().to_str().unwrap());
+        let commands =
+            commands.replace("26h", "99999d --parts ucp").replace("/var/lib/veritar", results.path().to_str().unwrap());
         let verify = || run(&commands, folder.path(), &backups, variable, &secret);
         let output = verify();
         let complaint = String::from_utf8_lossy(&output.stderr);
