@@ -27,7 +27,7 @@ impl Severity {
     /// Parses a name that [`Self::as_str`] returns.
     #[must_use]
     pub fn from_word(word: &str) -> Option<Self> {
-        Self::ALL.into_iter().find(|severity| severity.as_str() == word)
+        Self::ALL.into_iter().find(|severity| severity.as_str().eq_ignore_ascii_case(word))
     }
 
     /// Returns the name that all outputs use.

@@ -273,7 +273,7 @@ impl<'a> TableLayout<'a> {
     fn leading_columns(&self, change: &str, cells: [&str; 3]) -> String {
         let [time, size_or_kind, content] = cells;
         let Self { size_width, content_width, .. } = *self;
-        format!("  {change:<7}  {time:<16}  {size_or_kind:>size_width$}  {content:<content_width$}  ")
+        format!("  {change:<7}  {time:<17}  {size_or_kind:>size_width$}  {content:<content_width$}  ")
     }
 }
 

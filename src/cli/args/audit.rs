@@ -16,7 +16,7 @@ use super::archive_path::path_parser;
 use super::secrets::only_passphrase_file;
 use super::selection::SelectionArgs;
 use super::values::{duration, parse_partition};
-use super::{CheckArgs, ItemArgs, ReadArgs, ReportArgs, SearchArgs, time_range};
+use super::{CheckArgs, ItemArgs, ReadArgs, ReportArgs, SearchArgs, times};
 use crate::cli::terminal::exit::CliError;
 
 const EXAMPLES: &str = "\
@@ -49,7 +49,7 @@ pub(crate) struct Audit {
     ///
     /// By default, veritar requires every part for which it finds a backup. A ucp backup also makes swarm required,
     /// because UCP depends on Swarm. A dtr backup, or a backup of DTR's images, makes all four parts required.
-    #[arg(long, value_name = "PARTS", value_delimiter = ',')]
+    #[arg(long, value_name = "PARTS", value_delimiter = ',', ignore_case = true)]
     pub(crate) parts: Vec<PartName>,
     #[command(flatten)]
     pub(crate) selection: SelectionArgs,
@@ -192,8 +192,8 @@ pub(crate) struct Audit {
     ///
     /// Give a date such as 2027-03-01, or a time such as 2027-03-01T08:00:00Z. veritar checks whether the certificates
     /// are valid on that date, and how old the backups are by then. The default is now.
-    #[arg(long, value_name = "DATE", help_heading = "Requirements", hide_short_help = true)]
-    pub(crate) at: Option<String>,
+    #[arg(long, value_name = "DATE", value_parser = times::restore_time, help_heading = "Requirements", hide_short_help = true)]
+    pub(crate) at: Option<Timestamp>,
     #[command(flatten)]
     pub(crate) before: BeforeArgs,
     /// Omit the restore steps
@@ -221,17 +221,12 @@ pub(crate) struct BeforeArgs {
     /// Use the last restore point before this time
     ///
     /// A restore point is a backup that is ready, or a complete set of such backups of a cluster. veritar ignores all
-    /// later backups. Give a time such as 2027-03-01T08:00:00Z or '2027-03-01 09:00', or a date, which means the start
-    /// of that day. Without a zone, the time is local.
-    #[arg(id = "before", long = "before", value_name = "TIME", value_parser = parse_before)]
+    /// later backups. Give a time such as 2027-03-01T08:00:00Z or '2027-03-01 09:00', an age such as 2d, or a date,
+    /// which means the start of that day. Without a zone, the time is local.
+    #[arg(id = "before", long = "before", value_name = "TIME", value_parser = times::start)]
     pub(crate) time: Option<Timestamp>,
 }
 
-fn parse_before(typed: &str) -> Result<Timestamp, &'static str> {
-    time_range::parse(typed, &time_range::local_zone())
-        .map(|range| range.earliest)
-        .ok_or("give a time such as 2027-03-01T08:00:00Z or '2027-03-01 09:00', a date, or @SECONDS")
-}
 
 #[derive(Debug, ClapArgs)]
 pub(crate) struct LevelArgs {
@@ -352,7 +347,7 @@ pub(crate) fn repeated_options(
 /// Parses `PART=VERSION`.
 fn parse_target_version(typed: &str) -> Option<(PartKind, String)> {
     let (part, version) = typed.split_once('=')?;
-    let part = PartKind::ALL.into_iter().find(|kind| kind.as_str() == part)?;
+    let part = PartKind::ALL.into_iter().find(|kind| kind.as_str().eq_ignore_ascii_case(part))?;
     // Release tags are written with a `v`, as in v3.4.5.
     let version = version.strip_prefix(['v', 'V']).unwrap_or(version);
     if version.is_empty() { None } else { Some((part, version.to_owned())) }

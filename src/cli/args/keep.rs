@@ -2,7 +2,9 @@
 
 use clap::Args as ClapArgs;
 use veritar_backup::Retention;
-use veritar_core::parse_duration;
+use veritar_core::{DurationKind, parse_duration};
+
+use super::values::whole_seconds;
 
 const DAY_SECONDS: u32 = 86_400;
 
@@ -48,8 +50,8 @@ pub(crate) struct KeepArgs {
     /// Keep archives younger than this, such as 7d
     ///
     /// veritar measures the age back from the newest archive of the series, not from the current time. Archives
-    /// therefore do not expire while no backups are made. The units are s, h, d and w, as in 36h or 4w. A number
-    /// without a unit means days.
+    /// therefore do not expire while no backups are made. The units are s, min, h, d and w, as in 36h or 4w. A
+    /// number without a unit means days.
     #[arg(long, help_heading = KEEP_HEADING, value_name = "DURATION", value_parser = within_seconds)]
     keep_within: Option<u32>,
 }
@@ -71,15 +73,9 @@ impl KeepArgs {
 
 /// Parses the value of `--keep-within`, and rounds it up to whole seconds. A number without a unit means days.
 fn within_seconds(text: &str) -> Result<u32, String> {
-    // In restic, `--keep-within 6m` means six months. Reading it as minutes would delete almost every archive.
-    if text.ends_with('m') {
-        return Err("the unit m could mean minutes or months; use days or hours, such as 180d or 0.5h".to_owned());
-    }
-    let duration = parse_duration(text.strip_prefix('+').unwrap_or(text))
-        .ok_or("give a duration such as 36h, 7d or 4w; a number without a unit means days")?;
-
-    match u32::try_from(duration.as_nanos().div_ceil(1_000_000_000)) {
-        Ok(seconds) if seconds <= MAX_WITHIN_DAYS * DAY_SECONDS => Ok(seconds),
+    let duration = parse_duration(text, DurationKind::Retention).map_err(|error| error.to_string())?;
+match whole_seconds(duration) {
+    Some(seconds) if seconds <= MAX_WITHIN_DAYS * DAY_SECONDS => Ok(seconds),
         _ => Err(format!("the duration must not exceed {MAX_WITHIN_DAYS} days")),
     }
 }

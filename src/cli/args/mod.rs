@@ -11,6 +11,7 @@ pub(crate) mod deferred;
 pub(crate) mod files;
 pub(crate) mod given_records;
 pub(crate) mod help;
+mod home;
 pub(crate) mod inputs;
 pub(crate) mod keep;
 pub(crate) mod options;
@@ -18,7 +19,7 @@ pub(crate) mod orchestrator;
 pub(crate) mod results;
 pub(crate) mod secrets;
 pub(crate) mod selection;
-pub(crate) mod time_range;
+pub(crate) mod times;
 pub(crate) mod typed_options;
 pub(crate) mod typing_errors;
 pub(crate) mod values;
@@ -43,7 +44,7 @@ use values::{CharsetChoice, charset};
 pub(crate) struct Global {
     /// When to use colours in the output
     #[arg(long, global = true, value_name = "WHEN", default_value = "auto", env = "VERITAR_COLOR")]
-    #[arg(hide_short_help = true)]
+    #[arg(hide_short_help = true, ignore_case = true)]
     pub(crate) color: When,
     /// Read settings from this file
     ///
@@ -233,7 +234,7 @@ pub(crate) struct TableArgs {
 impl TableArgs {
     pub(crate) fn grouping(&self) -> Grouping {
         let tables = Arc::new(SeriesTables::new(self.series_tables.iter().cloned()));
-        Grouping { tables, rules: Vec::new(), zone: time_range::local_zone() }
+        Grouping { tables, rules: Vec::new(), zone: times::local_zone() }
     }
 }
 
@@ -287,7 +288,7 @@ pub(crate) struct RunArgs {
     #[arg(long, short)]
     pub(crate) quiet: bool,
     /// When to show progress on standard error
-    #[arg(long, value_name = "WHEN", default_value = "auto", hide_short_help = true)]
+    #[arg(long, value_name = "WHEN", default_value = "auto", hide_short_help = true, ignore_case = true)]
     pub(crate) progress: When,
 }
 
@@ -357,6 +358,7 @@ pub(crate) struct CheckArgs {
     pub(crate) archive_hash: Option<String>,
     /// Fail on findings of this severity or higher [default: error]
     #[arg(long, value_name = "SEVERITY", env = "VERITAR_FAIL_ON", help_heading = "Checks", hide_short_help = true)]
+    #[arg(ignore_case = true)]
     pub(crate) fail_on: Option<FailOn>,
     /// Change a severity; CODE=info silences a warning
     ///
@@ -375,7 +377,7 @@ pub(crate) struct ReportArgs {
     ///
     /// Use `short` for the log of a pipeline. The environment variable VERITAR_FORMAT can also choose the format.
     #[arg(long, value_name = "FORMAT", default_value = "text", help_heading = "Reports")]
-    #[arg(env = "VERITAR_FORMAT", hide_env = true)]
+    #[arg(env = "VERITAR_FORMAT", hide_env = true, ignore_case = true)]
     pub(crate) format: VerdictFormat,
     /// Also write a report file, such as html=report.html
     ///

@@ -8,7 +8,7 @@ use std::sync::Arc;
 
 use serde::de::IgnoredAny;
 use veritar_core::code::Severity;
-use veritar_core::{Limits, decode_text, escaped, escaped_path};
+use veritar_core::{Limits, decode_text, escaped, escaped_path, parse_size};
 use veritar_envelope::{TrustPolicy, has_unknown_key, public_certificates};
 use veritar_history::document::{ArchiveRecord, Receipt};
 use veritar_history::{Baseline, Census, reported_archives};
@@ -19,7 +19,7 @@ use veritar_rule::{
 use veritar_verify::{PathFilter, ReadOptions, SeverityOverrides, VerifyOptions};
 
 use super::files::{read_key, read_text};
-use super::values::{day, hashes, number};
+use super::values::hashes;
 use super::{CheckArgs, FailOn, ReadArgs, RunArgs, codes};
 use crate::cli::terminal::exit::CliError;
 use crate::cli::terminal::output;
@@ -49,11 +49,11 @@ fn basic_read_options(typed: &RunArgs, hash: &str, archive_hash: &str) -> Result
 pub(crate) fn verify_options(
     checks: &CheckArgs,
     reading: &ReadArgs,
-    at: Option<&str>,
+    at: Option<jiff::Timestamp>,
 ) -> Result<VerifyOptions, CliError> {
     let mut options = check_options(checks, &reading.effort, || built_in_rules().to_vec())?;
     options.read.trust = trust(reading)?;
-    options.read.restore_time = at.map(day).transpose()?;
+    options.read.restore_time = at.map(jiff::Timestamp::as_second);
     Ok(options)
 }
 
@@ -116,9 +116,7 @@ pub(crate) fn limits(typed: &[String]) -> Result<Limits, CliError> {
         let (name, value) = setting
             .split_once('=')
             .ok_or_else(|| CliError::Usage(format!("--limit takes NAME=VALUE, not {setting:?}")))?;
-        let value = number(value).ok_or_else(|| {
-            CliError::Usage(format!("--limit {name} takes a number, optionally with K, M, G or T, not {value:?}"))
-        })?;
+        let value = parse_size(value).map_err(|error| CliError::Usage(format!("--limit {name} cannot be {value:?}: {error}")))?;
         limits.set(name, value).map_err(|unknown| CliError::Usage(unknown.to_string()))?;
     }
     Ok(limits)

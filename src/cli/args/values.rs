@@ -1,36 +1,23 @@
-//! Parses the values of options, such as sizes, digests, dates and durations.
+//! Parses the values of options, such as digests and durations.
 
 use std::ops::RangeInclusive;
 use std::time::Duration;
 
+use clap::builder::{BoolishValueParser, TypedValueParser as _};
 use veritar_audit::Partition;
-use veritar_core::{Charset, DURATION_HELP, counted, human_duration, parse_duration};
+use veritar_core::{Charset, DurationKind, counted, human_duration, parse_duration};
 use veritar_verify::{HashAlgorithms, LegacyAlgorithms, Percent};
 
 use crate::cli::terminal::exit::CliError;
 use crate::cli::terminal::output;
 
-/// Parses a number with an optional binary suffix: K, M, G or T.
-pub(crate) fn number(text: &str) -> Option<u64> {
-    let digits = text.trim_end_matches(['K', 'M', 'G', 'T']);
-    let unit = match text.strip_prefix(digits)? {
-        "" => 1,
-        "K" => 1 << 10,
-        "M" => 1 << 20,
-        "G" => 1 << 30,
-        "T" => 1_u64 << 40,
-        _ => return None,
-    };
-    digits.parse::<u64>().ok()?.checked_mul(unit)
-}
-
 pub(crate) fn hashes(names: &str) -> Result<HashAlgorithms, CliError> {
     let mut hashes = HashAlgorithms::NONE;
-    for name in names.split(',') {
-        match name {
+    for name in algorithm_names(names) {
+    match name.as_str() {
             "sha256" => hashes.sha256 = true,
             "blake3" => hashes.blake3 = true,
-            "none" if names == "none" => {}
+            "none" if names.eq_ignore_ascii_case("none") => {}
             _ => {
                 return Err(CliError::Usage(format!(
                     "--hash and --archive-hash take `sha256`, `blake3`, `sha256,blake3` or `none`, not {names:?}"
@@ -43,14 +30,25 @@ pub(crate) fn hashes(names: &str) -> Result<HashAlgorithms, CliError> {
 
 /// Parses the digests for `list`, which also supports MD5 and SHA-1.
 pub(crate) fn listed_hashes(names: &str) -> Result<(HashAlgorithms, LegacyAlgorithms), CliError> {
-    let has = |name| names.split(',').any(|typed| typed == name);
-    if names != "none" && !names.split(',').all(|name| ["sha256", "blake3", "md5", "sha1"].contains(&name)) {
+    let has = |name| algorithm_names(names).any(|typed| typed == name);
+let is_known = |name: String| ["sha256", "blake3", "md5", "sha1"].contains(&&*name);
+if !names.eq_ignore_ascii_case("none") && !algorithm_names(names).all(is_known) {
         return Err(CliError::Usage(format!(
             "--hash and --archive-hash take `none` or a comma-separated list of sha256, blake3, md5 and sha1, not {names:?}"
         )));
     }
     let legacy = LegacyAlgorithms { md5: has("md5"), sha1: has("sha1") };
     Ok((HashAlgorithms { sha256: has("sha256"), blake3: has("blake3") }, legacy))
+}
+
+/// Parses the value of a variable that stands for a flag, as clap does.
+pub(crate) fn switch(word: &str) -> Option<bool> {
+    BoolishValueParser::new().parse_ref(&clap::Command::default(), None, word.as_ref()).ok()
+}
+
+/// Splits a list such as `SHA-256, blake3` into the names `sha256` and `blake3`.
+fn algorithm_names(typed: &str) -> impl Iterator<Item = String> {
+    typed.split(',').map(|name| name.trim().to_ascii_lowercase().replace("sha-", "sha"))
 }
 
 /// The value of `--charset`.
@@ -63,27 +61,14 @@ pub(crate) enum CharsetChoice {
 pub(crate) fn charset(name: &str) -> Result<CharsetChoice, &'static str> {
     let known = "use auto, or a name such as latin1, iso-8859-2, windows-1251, koi8-r, cp437, cp850, cp866, macintosh, shift_jis, \
                  euc-jp, euc-kr, gbk or big5";
-    if name == "auto" { Ok(CharsetChoice::Guess) } else { Charset::named(name).map(CharsetChoice::Named).ok_or(known) }
-}
-
-/// Parses a date or a time as seconds since 1970.
-pub(crate) fn day(typed: &str) -> Result<i64, CliError> {
-    let time = match typed.parse::<jiff::civil::Date>() {
-        Ok(day) if typed.len() == DATE_CHARACTERS => {
-            jiff::tz::Offset::UTC.to_timestamp(day.to_datetime(jiff::civil::Time::midnight()))
-        }
-        _ => typed.parse::<jiff::Timestamp>(),
-    };
-    time.map(jiff::Timestamp::as_second).map_err(|_| {
-        CliError::Usage(format!("--at takes a date like 2026-03-01 or a time like 2026-03-01T08:00:00Z, not {typed:?}"))
-    })
+    if name.eq_ignore_ascii_case("auto") { Ok(CharsetChoice::Guess) } else { Charset::named(name).map(CharsetChoice::Named).ok_or(known) }
 }
 
 /// Parses a duration. A number without a unit means days. It causes a warning, because the user may have meant seconds,
 /// which other options take.
 pub(crate) fn duration(text: &str) -> Result<Duration, String> {
-    let duration = parse_duration(text).ok_or_else(|| DURATION_HELP.to_owned())?;
-    if text.ends_with(|last: char| last.is_ascii_digit()) {
+    let duration = parse_duration(text, DurationKind::Age).map_err(|error| error.to_string())?;
+if text.parse::<f64>().is_ok() {
         output::print_warning(&format!("{text} without a unit means {text} days; write {text}d, or {text}h for hours"));
     }
     Ok(duration)
@@ -93,35 +78,22 @@ pub(crate) fn duration(text: &str) -> Result<Duration, String> {
 pub(crate) fn seconds(range: RangeInclusive<u32>) -> impl Fn(&str) -> Result<u32, String> + Clone {
     move |text| {
         let (min, max) = (*range.start(), *range.end());
-        let longest = human_duration(max.into());
-        match parse_seconds(text) {
-            Some(seconds) if range.contains(&seconds) => Ok(seconds),
-            Some(_) => Err(format!("the duration must be between {} and {longest}", counted(min, "second"))),
-            None => Err("give a duration such as 90s, 15m, 2h or 7d; a number without a unit means seconds".to_owned()),
-        }
+        let duration = parse_duration(text, DurationKind::Timeout).map_err(|error| error.to_string())?;
+        whole_seconds(duration).filter(|seconds| range.contains(seconds)).ok_or_else(|| {
+            format!("the duration must be between {} and {}", counted(min, "second"), human_duration(max.into()))
+        })
     }
 }
 
-/// Parses a duration, which may be zero, and rounds it up to whole seconds.
-fn parse_seconds(text: &str) -> Option<u32> {
-    if let Ok(seconds) = text.parse() {
-        return Some(seconds);
-    }
-    let number = text.strip_suffix(['s', 'm', 'h', 'd', 'w'])?;
-    if number == "0" {
-        return Some(0);
-    }
-    let milliseconds = parse_duration(text)?.as_millis();
-    milliseconds.div_ceil(1000).try_into().ok()
+/// Rounds a duration up to whole seconds.
+pub(crate) fn whole_seconds(duration: Duration) -> Option<u32> {
+    duration.as_nanos().div_ceil(1_000_000_000).try_into().ok()
 }
-
-/// The length of a date such as 2026-03-01. Anything longer is a time, and needs a time zone.
-const DATE_CHARACTERS: usize = 10;
 
 /// Parses the amount of PAR2 recovery data. `none` allows the command line to override a configuration file.
 pub(crate) fn redundancy(text: &str) -> Result<Option<Percent>, String> {
-    match text {
-        "none" | "0" | "0%" => Ok(None),
+    match text.to_ascii_lowercase().as_str() {
+    "none" | "0" | "0%" => Ok(None),
         _ => text.parse().map(Some).map_err(|()| "use a whole percentage from 1% to 100%, or none".to_owned()),
     }
 }
@@ -154,7 +126,7 @@ mod tests {
         {
             assert_eq!(parse(text), Ok(expected), "{text}");
         }
-        for text in ["", "1.5", "2d", "86401", "-1", "h", "10 minutes"] {
+        for text in ["", "2d", "86401", "-1", "h", "10M"] {
             assert!(parse(text).is_err(), "{text}");
         }
     }

@@ -34,7 +34,7 @@ use crate::cli::terminal::output;
 use crate::cli::terminal::signals::Signals;
 
 pub(crate) fn run(args: &AuditArgs, given: &TypedOptions) -> Result<Exit, CliError> {
-    let mut verifying = options::verify_options(&checks_of_archives(args), &args.reading, args.at.as_deref())?;
+    let mut verifying = options::verify_options(&checks_of_archives(args), &args.reading, args.at)?;
     verifying.read.blobs = true;
     let auditing = audit_options(args, &verifying)?;
     // Warnings only count for the verdict of the audit.

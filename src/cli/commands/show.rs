@@ -16,7 +16,7 @@ use veritar_verify::{Error, Progress, Verdict, VerifyOptions};
 use crate::cli::args::archive_path::path_parser;
 use crate::cli::args::results::{ResultsArgs, read_settings};
 use crate::cli::args::secrets::Secrets;
-use crate::cli::args::{ReadArgs, ReportFormat, SearchArgs, options, values};
+use crate::cli::args::{ReadArgs, ReportFormat, SearchArgs, options, times};
 use crate::cli::read::batch::Terminal;
 use crate::cli::read::search;
 use crate::cli::read::stored::Stored;
@@ -43,14 +43,14 @@ pub(crate) struct ShowArgs {
     #[arg(required = true, value_name = "PATH", value_hint = ValueHint::AnyPath, value_parser = path_parser())]
     pub(crate) archives: Vec<ArchivePath>,
     /// Output format
-    #[arg(long, value_name = "FORMAT", default_value = "text")]
+    #[arg(long, value_name = "FORMAT", default_value = "text", ignore_case = true)]
     format: ReportFormat,
     /// Check certificates as of this date
     ///
     /// Give a day such as 2026-03-01, or a time such as 2026-03-01T08:00:00Z. A day means 00:00 UTC on that day. The
     /// default is now.
-    #[arg(long, value_name = "DATE", hide_short_help = true)]
-    at: Option<String>,
+    #[arg(long, value_name = "DATE", value_parser = times::restore_time, hide_short_help = true)]
+    at: Option<Timestamp>,
     #[command(flatten)]
     search: SearchArgs,
     #[command(flatten)]
@@ -65,7 +65,7 @@ pub(crate) fn run(args: &ShowArgs) -> Result<Exit, CliError> {
     let mut read = options::read_options(&args.reading, "none", "none")?;
     let stored = Arc::new(Stored::open(&args.stored, &args.reading, &read)?);
     read.hashes.sha256 = stored.is_open();
-    read.restore_time = args.at.as_deref().map(values::day).transpose()?;
+    read.restore_time = args.at.map(Timestamp::as_second);
     let restore_time = read.effective_restore_time().unwrap_or_else(|| Timestamp::now().as_second());
     let options = VerifyOptions { read, ..VerifyOptions::default() }.allow_unknown();
     let found = search::prepare(&args.search, &args.archives, &[])?.at(&args.archives);

@@ -76,7 +76,7 @@ pub(crate) struct StatusArgs {
     #[command(flatten)]
     selection: SelectionArgs,
     /// Format of standard output
-    #[arg(long, value_name = "FORMAT", default_value = "text")]
+    #[arg(long, value_name = "FORMAT", default_value = "text", ignore_case = true)]
     format: StatusFormat,
     /// Also write a report to a file
     ///

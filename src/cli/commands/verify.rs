@@ -6,8 +6,9 @@ use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::time::Duration;
 
+use clap::builder::BoolishValueParser;
 use clap::{Args as ClapArgs, ValueHint};
-use jiff::SignedDuration;
+use jiff::{SignedDuration, Timestamp};
 use veritar_audit::{
     Batch, OlderArchives, SeriesExpectations, StatedChecks, Verified, check_named_archive, include_failed_backups,
 };
@@ -29,7 +30,7 @@ use crate::cli::args::options::Previous;
 use crate::cli::args::secrets::Secrets;
 use crate::cli::args::typed_options::TypedOptions;
 use crate::cli::args::values::duration;
-use crate::cli::args::{CheckArgs, ItemArgs, ReadArgs, ReportArgs, SearchArgs, options};
+use crate::cli::args::{CheckArgs, ItemArgs, ReadArgs, ReportArgs, SearchArgs, options, times};
 use crate::cli::read::batch::Terminal;
 use crate::cli::read::other_files::OtherFiles;
 use crate::cli::read::search;
@@ -56,7 +57,9 @@ Examples:
 #[command(mut_arg("quiet", |quiet| quiet.help("Print only failures, and warnings about lost data")))]
 #[command(mut_arg("severity", |option| option.hide_short_help(false)))]
 // Only this command reads the setting. It must not weaken the check of a backup that veritar is about to publish.
-#[command(mut_arg("allow_unknown", |flag| flag.env("VERITAR_ALLOW_UNKNOWN").hide_env(true)))]
+#[command(mut_arg("allow_unknown", |flag| {
+    flag.env("VERITAR_ALLOW_UNKNOWN").hide_env(true).value_parser(BoolishValueParser::new())
+}))]
 pub(crate) struct Verify {
     /// Archives, directories of archives, or `-` for standard input
     ///
@@ -93,8 +96,8 @@ pub(crate) struct Verify {
     ///
     /// Give a day such as 2026-03-01, or a time such as 2026-03-01T08:00:00Z. A day means 00:00 UTC on that day. The
     /// default is now.
-    #[arg(long, value_name = "DATE", help_heading = "Checks", hide_short_help = true)]
-    pub(crate) at: Option<String>,
+    #[arg(long, value_name = "DATE", value_parser = times::restore_time, help_heading = "Checks", hide_short_help = true)]
+    pub(crate) at: Option<Timestamp>,
     /// Compare with the previous backup
     ///
     /// FILE is the previous backup, or a JSON report about it. veritar warns if the new archive is less than half as
@@ -223,7 +226,7 @@ fn add_empty_directories(log: &mut RunLog<'_>, found: &mut FoundArchives) {
 /// Runs the command. `typed` is the command line, beginning with the name of the program.
 pub(crate) fn run(args: &Verify, typed: &[OsString], given: &TypedOptions) -> Result<Exit, CliError> {
     options::check_archives(&args.archives)?;
-    let mut options = options::verify_options(&args.checks, &args.reading, args.at.as_deref())?;
+    let mut options = options::verify_options(&args.checks, &args.reading, args.at)?;
     let mut survey = SurveyRequest::default();
     for pattern in &args.require {
         let pattern =

@@ -49,7 +49,7 @@ impl<'a, F: ValueEnum> ReportFile<'a, F> {
             CliError::Usage(format!("--report takes {}, not {typed:?}", formats.join(", ")))
         };
         let (format, path) = typed.split_once('=').filter(|(_, path)| !path.is_empty()).ok_or_else(invalid)?;
-        let format = F::from_str(format, false).map_err(|_| invalid())?;
+        let format = F::from_str(format, true).map_err(|_| invalid())?;
         let report = Self { format, path: PathBuf::from(path), inputs };
         report.target().map_err(CliError::Usage)?;
         report.check_directory()?;

@@ -1,4 +1,4 @@
-//! Helpers for text: escaping, quoting, hexadecimal digits, sizes and durations. The submodules decode text files, and
+//! Helpers for text: escaping, quoting and hexadecimal digits. The submodules handle sizes, durations, text files, and
 //! names in legacy character sets.
 //!
 //! Names and messages can contain arbitrary bytes from an archive. Once escaped, they cannot move the cursor, change
@@ -7,6 +7,8 @@
 mod charset;
 mod code_pages;
 mod decode;
+mod duration;
+mod size;
 mod unescape;
 mod url_secrets;
 
@@ -14,12 +16,12 @@ use std::borrow::Cow;
 use std::fmt;
 use std::io::Write as _;
 use std::path::Path;
-use std::time::Duration;
-
 use unicode_normalization::{IsNormalized, UnicodeNormalization as _, is_nfc_quick};
 
 pub use charset::{Charset, CharsetGuesser, ContentDecoder};
 pub use decode::{TextDecoder, TextReader, decode_text, decode_utf8};
+pub use duration::{DurationError, DurationKind, human_duration, parse_duration};
+pub use size::{SizeError, human_bytes, parse_size};
 pub use unescape::{read_escape, unescaped};
 pub use url_secrets::without_url_secrets;
 
@@ -146,26 +148,6 @@ pub fn percent_encoded(bytes: &[u8]) -> String {
         }
     }
     encoded
-}
-
-/// Formats a size in binary units with one decimal, such as `82.9 KiB`.
-pub fn human_bytes(bytes: u64) -> String {
-    let units = ["KiB", "MiB", "GiB", "TiB", "PiB", "EiB"];
-    let mut value = bytes;
-    let mut unit = None;
-    let mut remainder = 0;
-    for name in units {
-        if value < 1024 {
-            break;
-        }
-        remainder = value % 1024;
-        value /= 1024;
-        unit = Some(name);
-    }
-    match unit {
-        None => counted(bytes, "byte"),
-        Some(unit) => format!("{value}.{} {unit}", remainder * 10 / 1024),
-    }
 }
 
 /// Encodes one byte as two lower-case hexadecimal digits.
@@ -316,45 +298,6 @@ pub fn is_plain(character: char) -> bool {
     }
 }
 
-/// Formats a duration in its two largest units, such as `2 days 3 hours`.
-pub fn human_duration(seconds: i64) -> String {
-    let mut left = seconds.max(0);
-    let mut parts = Vec::new();
-    for (length, name) in [(86_400, "day"), (3_600, "hour"), (60, "minute")] {
-        let number = left / length;
-        left %= length;
-        if number > 0 && parts.len() < 2 {
-            parts.push(counted(number, name));
-        }
-    }
-    if parts.is_empty() { "less than a minute".to_owned() } else { parts.join(" ") }
-}
-
-/// Explains the syntax of durations, for the error message when [`parse_duration`] rejects a value.
-pub const DURATION_HELP: &str =
-    "give a number and a unit, such as 90s, 15m, 26h, 2d or 1w; without a unit, it is a number of days";
-
-/// Parses a positive duration such as `90s`, `15m`, `26h`, `2d` or `1w`. A number without a unit means days.
-pub fn parse_duration(text: &str) -> Option<Duration> {
-    let is_unit = |letter: char| !letter.is_ascii_digit() && letter != '.';
-    let (number, unit) = text.split_at(text.find(is_unit).unwrap_or(text.len()));
-    let unit_seconds = match unit.trim_start() {
-        "s" => 1,
-        "m" => 60,
-        "h" => 3_600,
-        "" | "d" => 86_400,
-        "w" => 604_800,
-        _ => return None,
-    };
-
-    let number: f64 = number.parse().ok()?;
-    if number > f64::from(u32::MAX) {
-        return None;
-    }
-    let duration = Duration::try_from_secs_f64(number * f64::from(unit_seconds)).ok()?;
-    (!duration.is_zero()).then_some(duration)
-}
-
 /// A text with more lines is data, such as an export, and not the message or usage text of a program.
 pub const MAX_MESSAGE_LINES: usize = 199;
 
@@ -362,39 +305,12 @@ pub const MAX_MESSAGE_LINES: usize = 199;
 mod tests {
     use super::*;
 
-    #[test]
-    fn one_byte_is_singular() {
-        assert_eq!([0, 1, 2, 1024].map(human_bytes), ["0 bytes", "1 byte", "2 bytes", "1.0 KiB"]);
-    }
-
     /// The expected texts are those of Python's `urllib.parse.quote(bytes, safe="")`.
     #[test]
     fn only_unreserved_characters_are_not_percent_encoded() {
         assert_eq!(percent_encoded(b"AZaz09-._~"), "AZaz09-._~");
         assert_eq!(percent_encoded(b"a b/c%+@\0\xff"), "a%20b%2Fc%25%2B%40%00%FF");
         assert_eq!(percent_encoded("Öl".as_bytes()), "%C3%96l");
-    }
-
-    #[test]
-    fn durations_have_units() {
-        for (text, seconds) in [
-            ("1", 86_400),
-            ("2d", 172_800),
-            ("26h", 93_600),
-            ("120m", 7_200),
-            ("1w", 604_800),
-            ("90s", 90),
-            ("1.5h", 5_400),
-            ("8 d", 691_200),
-        ] {
-            assert_eq!(parse_duration(text), Some(Duration::from_secs(seconds)), "{text}");
-        }
-        assert_eq!(parse_duration("0.01s"), Some(Duration::from_millis(10)));
-        for text in
-            ["", "h", ".", "0", "0s", "-1", "-1h", "26H", "1 day", "1h30m", "1.2.3h", "1e3s", "inf", "99999999999"]
-        {
-            assert_eq!(parse_duration(text), None, "{text}");
-        }
     }
 
     #[test]

@@ -136,9 +136,10 @@ fn kind_letter(kind: EntryKind) -> char {
     }
 }
 
+/// The zone follows without a space, so that scripts can count the columns as in the output of tar.
 pub(crate) fn format_minute(time: Timestamp) -> String {
     match jiff::Timestamp::new(time.seconds, 0) {
-        Ok(at) => at.strftime("%Y-%m-%d %H:%M").to_string(),
+        Ok(at) => at.strftime("%Y-%m-%d %H:%MZ").to_string(),
         Err(_) => format!("@{}", time.seconds),
     }
 }

@@ -4,7 +4,7 @@
 //! finding codes.
 
 use veritar_core::code::{self, Code, Severity};
-use veritar_core::{DURATION_HELP, parse_duration};
+use veritar_core::{DurationKind, parse_duration};
 
 use super::Checker;
 use crate::policy_key::PolicyKey;
@@ -128,11 +128,11 @@ impl Checker<'_> {
         let Some(ArchiveLimit { limit, time, overrides }) = self.limit(archive, "max-age", TableReader::string) else {
             return;
         };
-        let seconds = parse_duration(&limit.value).and_then(|duration| i64::try_from(duration.as_secs()).ok());
-        if seconds.is_none() {
-            let problem = format!("invalid duration `{}`", limit.value);
-            self.problems.invalid_with_help(&limit.span, problem, DURATION_HELP);
-        }
+        let duration = parse_duration(&limit.value, DurationKind::Age);
+if let Err(error) = duration {
+    self.problems.invalid_with_help(&limit.span, format!("invalid duration `{}`", limit.value), error.to_string());
+}
+let seconds = duration.ok().and_then(|duration| i64::try_from(duration.as_secs()).ok());
         self.set.archive.max_age = seconds.map(|seconds| MaxAge { seconds, time, overrides });
     }
 

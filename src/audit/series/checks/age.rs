@@ -99,9 +99,9 @@ impl Checks<'_> {
         pauses.retain(|pause| !self.accepted.covers(event, Some(pause.end)));
         pauses.retain(|pause| !is_bridged(pause, other_runs, &limit, &self.options.grouping.zone));
         for pause in pauses.into_iter().take(MAX_REPEATED) {
-            let [start, end] = [pause.start, pause.end].map(|time: Timestamp| time.strftime("%Y-%m-%d %H:%M"));
+            let [start, end] = [pause.start, pause.end].map(|time: Timestamp| time.strftime("%Y-%m-%d %H:%M UTC"));
             let warning =
-                finding(&code::AUDIT_MISSED, format!("no backup was made between {start} and {end} UTC{doubt}"));
+                finding(&code::AUDIT_MISSED, format!("no backup was made between {start} and {end}{doubt}"));
             let warning = self.accepted.offer(warning, "you know the cause", event, Some(pause.end));
             self.add(SeriesFinding { pause_start: Some(pause.start), ..warning.into() });
         }

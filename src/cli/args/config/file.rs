@@ -3,14 +3,14 @@
 use std::path::Path;
 
 use veritar_core::code::{self, Severity};
-use veritar_core::{Limits, OpensslOptions, escaped_path, parse_duration};
+use veritar_core::{DurationError, DurationKind, Limits, OpensslOptions, escaped_path, parse_duration, parse_size};
 use veritar_history::GroupRule;
 use veritar_io::{ArchivePath, ObjectUrl};
 use veritar_rule::{Problems, RuleErrors, Spanned, TableReader, closest, find_built_in, parse_toml};
 use veritar_verify::SeverityOverrides;
 
 use super::{ConfigFile, KEYS, Key, ValueKind};
-use crate::cli::args::values;
+use crate::cli::args::{home, values};
 
 /// Parses `text`, which is the content of the file at `path`.
 pub(super) fn parse(path: &Path, text: &str) -> Result<ConfigFile, RuleErrors> {
@@ -57,7 +57,7 @@ fn values_as_text(table: &mut TableReader<'_>, key: &Key) -> Option<Vec<Spanned<
     Some(vec![text])
 }
 
-/// Validates one value and resolves a relative path. An invalid value is added to `problems`.
+/// Validates one value, and resolves a path relative to `directory`. An invalid value is added to `problems`.
 fn checked(key: &Key, value: Spanned<String>, directory: &Path, problems: &Problems) -> Option<String> {
     let Spanned { value: text, span } = value;
     if let Some(expected) = key.kind.expected_if_invalid(&text) {
@@ -67,8 +67,11 @@ fn checked(key: &Key, value: Spanned<String>, directory: &Path, problems: &Probl
     let is_path = matches!(key.kind, ValueKind::Files | ValueKind::Directories)
         || (key.kind == ValueKind::Place && ObjectUrl::parse(&text).is_none())
         || (key.kind == ValueKind::Rules && text != "auto" && find_built_in(&text).is_none());
-    // Paths are relative to the configuration file.
-    Some(if is_path { directory.join(&text).to_string_lossy().into_owned() } else { text })
+    if !is_path {
+    return Some(text);
+}
+let path = home::resolved(Path::new(&text), directory).map_err(|reason| problems.invalid(&span, reason)).ok()?;
+Some(path.to_string_lossy().into_owned())
 }
 
 impl ValueKind {
@@ -77,13 +80,15 @@ impl ValueKind {
         let (is_valid, expected) = match self {
             Self::Digests => (values::hashes(text).is_ok(), "sha256, blake3, \"sha256,blake3\" or none".to_owned()),
             Self::Files | Self::Directories | Self::Items | Self::Rules => (!text.is_empty(), "a name".to_owned()),
-            // A number without a unit is refused, because a reader of the file could not tell that it means days.
             Self::Duration => {
-                let has_unit = text.ends_with(char::is_alphabetic);
-                (has_unit && parse_duration(text).is_some(), "a duration such as \"26h\" or \"8d\"".to_owned())
-            }
-            Self::Groups => (text.parse::<GroupRule>().is_ok(), "NAME=GLOB, such as \"shop=shop-*.tar.gz\"".to_owned()),
-            Self::Flag => (["true", "false"].contains(&text), "true or false".to_owned()),
+    let expected = "a duration such as \"26h\" or \"8d\"";
+    return match parse_duration(text, DurationKind::AgeInSettings).err()? {
+        DurationError::Syntax(_) => Some(expected.to_owned()),
+        cause => Some(format!("{expected} ({cause})")),
+    };
+}
+Self::Groups => (text.parse::<GroupRule>().is_ok(), "NAME=GLOB, such as \"shop=shop-*.tar.gz\"".to_owned()),
+            Self::Flag => (values::switch(text).is_some(), "true or false".to_owned()),
             Self::Number(range) => {
                 let is_valid = text.parse().is_ok_and(|number| range.contains(&number));
                 (is_valid, format!("a number from {} to {}", range.start(), range.end()))
@@ -91,7 +96,7 @@ impl ValueKind {
             Self::Place => (ArchivePath::parse(text.into()).is_ok(), "a directory or a URL".to_owned()),
             Self::Openssl => return text.parse::<OpensslOptions>().err().map(str::to_owned),
             Self::Redundancy => (values::redundancy(text).is_ok(), "1% to 100%, or none".to_owned()),
-            Self::Word(words) => (words.contains(&text), words.join(" or ")),
+            Self::Word(words) => (words.iter().any(|word| word.eq_ignore_ascii_case(text)), words.join(" or ")),
         };
         (!is_valid).then_some(expected)
     }
@@ -142,9 +147,9 @@ fn limits(given: Vec<(Spanned<String>, Vec<Spanned<String>>)>, problems: &Proble
                 |name| format!("did you mean `{name}`?"),
             );
             problems.invalid_with_help(&name.span, message, help);
-        } else if values::number(&value.value).is_none() {
-            let message = format!("`{}` takes a number, or a string like \"64M\"", name.value);
-            problems.invalid(&value.span, message);
+        } else if let Err(error) = parse_size(&value.value) {
+    let message = format!("`{}` takes a number, or a string like \"64M\"", name.value);
+    problems.invalid_with_help(&value.span, message, error.to_string());
         } else {
             valid.push((name.value, value.value.clone()));
         }

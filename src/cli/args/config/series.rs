@@ -7,13 +7,14 @@ use std::str::FromStr;
 
 use jiff::SignedDuration;
 use veritar_core::code::{Code, Severity};
-use veritar_core::parse_duration;
+use veritar_core::{DurationKind, parse_duration};
 use veritar_history::{FilePattern, MaxAge, SeriesTable, Weekdays};
 use veritar_io::{ObjectUrl, absolute_spellings};
 use veritar_rule::{Problems, Spanned, TableReader};
 
 use super::ValueKind;
 use super::file::{self, severities};
+use crate::cli::args::home;
 
 /// Parses the value of the hidden option.
 pub(crate) fn parse_series_table(line: &str) -> Result<SeriesTable, String> {
@@ -61,22 +62,25 @@ fn directory(text: &Spanned<String>, base: &Path, problems: &Problems) -> Option
         Some(Ok(url)) => return Some(url.to_string()),
         Some(Err(reason)) => reason,
         None if text.value.is_empty() => "`directory` takes a path or a URL".to_owned(),
-        None if text.value.starts_with(['~', '$']) => "`directory` is not expanded; write the whole path".to_owned(),
+        None if text.value.starts_with('$') => "`directory` is not expanded; write the whole path".to_owned(),
         None if text.value.contains('*') => "`directory` takes no pattern; put the pattern into `files`".to_owned(),
-        None => return absolute_spellings(&base.join(&text.value).to_string_lossy()).into_iter().next(),
+        None => match home::resolved(Path::new(&text.value), base) {
+    Ok(path) => return absolute_spellings(&path.to_string_lossy()).into_iter().next(),
+    Err(reason) => reason,
+},
     };
     problems.invalid(&text.span, reason);
     None
 }
 
 fn max_age(text: &Spanned<String>, problems: &Problems) -> Option<MaxAge> {
-    if text.value == "none" {
+    if text.value.eq_ignore_ascii_case("none") {
         return Some(MaxAge::Unlimited);
     }
     if let Some(expected) = ValueKind::Duration.expected_if_invalid(&text.value) {
         problems.invalid(&text.span, format!("`max-age` takes {expected}, or \"none\""));
     }
-    Some(MaxAge::Limited(SignedDuration::try_from(parse_duration(&text.value)?).ok()?))
+    Some(MaxAge::Limited(SignedDuration::try_from(parse_duration(&text.value, DurationKind::AgeInSettings).ok()?).ok()?))
 }
 
 fn days(texts: &[Spanned<String>], name: &Spanned<String>, problems: &Problems) -> Option<Weekdays> {

@@ -3,7 +3,7 @@
 
 use std::io::Write;
 
-use veritar_core::{Limits, code, escaped_path, toml_quoted};
+use veritar_core::{Limits, code, escaped_path, parse_size, toml_quoted};
 
 use super::{
     Config, ConfigFile, KEYS, Key, LIMIT_ENV, SEVERITY_ENV, ValueKind, comma_separated_values, directories, variable,
@@ -46,7 +46,8 @@ fn write_keys(out: &mut dyn Write, config: &Config) -> std::io::Result<()> {
                 write_row(out, key.name, &threads.to_string(), "default: number of processors")?;
                 continue;
             }
-            (ValueKind::Number(_) | ValueKind::Flag, Some(literal)) => literal.clone(),
+            (ValueKind::Number(_), Some(literal)) => literal.clone(),
+(ValueKind::Flag, Some(word)) => values::switch(word).unwrap_or_default().to_string(),
             (ValueKind::Duration | ValueKind::Openssl | ValueKind::Place, None) => {
                 writeln!(out, "# {} is not set", key.name)?;
                 continue;
@@ -99,7 +100,7 @@ fn write_limits(out: &mut dyn Write, config: &Config) -> std::io::Result<()> {
         };
         let found = in_environment(LIMIT_ENV, name).or_else(|| config.files.iter().find_map(in_file));
         let (value, origin_text) = found.unwrap_or_else(|| (default.to_string(), "default".to_owned()));
-        let value = values::number(&value).unwrap_or(*default);
+        let value = parse_size(&value).unwrap_or(*default);
         write_row(out, name, &value.to_string(), &origin_text)?;
     }
     Ok(())

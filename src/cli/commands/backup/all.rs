@@ -82,7 +82,7 @@ pub(crate) struct AllArgs {
     #[arg(long)]
     dry_run: bool,
     /// Format of standard output
-    #[arg(long, value_name = "FORMAT", default_value = "text")]
+    #[arg(long, value_name = "FORMAT", default_value = "text", ignore_case = true)]
     format: BackupFormat,
     /// Show every step, detail and finding
     #[arg(long, short)]

@@ -6,7 +6,7 @@ use clap::builder::{OsStringValueParser, TypedValueParser as _};
 use clap::{Args as ClapArgs, Subcommand, ValueEnum};
 use veritar_backup::Target;
 use veritar_core::known::Producer;
-use veritar_core::parse_duration;
+use veritar_core::{DurationKind, parse_duration};
 use veritar_io::{ObjectLock, ObjectLockMode};
 use veritar_verify::Percent;
 
@@ -201,7 +201,7 @@ pub(super) struct CommonArgs {
     pub(super) dry_run: bool,
     /// Format of standard output
     #[arg(long, value_name = "FORMAT", default_value = "text")]
-    #[arg(hide_short_help = true)]
+    #[arg(hide_short_help = true, ignore_case = true)]
     pub(super) format: BackupFormat,
     /// Show every step, detail and finding
     #[arg(long, short)]
@@ -224,10 +224,12 @@ pub(super) struct CommonArgs {
 }
 
 fn object_lock(text: &str) -> Result<ObjectLock, String> {
-    let mode =
-        |name| [ObjectLockMode::Governance, ObjectLockMode::Compliance].into_iter().find(|mode| mode.as_str() == name);
-    let parsed = text.split_once(':').and_then(|(name, duration)| Some((mode(name)?, parse_duration(duration)?)));
-    let (mode, duration) = parsed.ok_or("use a mode and a duration, such as governance:30d or compliance:12w")?;
+    const HELP: &str = "use a mode and a duration, such as governance:30d or compliance:12w";
+
+let (name, duration) = text.split_once(':').ok_or(HELP)?;
+let modes = [ObjectLockMode::Governance, ObjectLockMode::Compliance];
+let mode = modes.into_iter().find(|mode| mode.as_str().eq_ignore_ascii_case(name)).ok_or(HELP)?;
+let duration = parse_duration(duration, DurationKind::Retention).map_err(|error| error.to_string())?;
     jiff::Timestamp::now().checked_add(duration).map_err(|_| "the duration is too long")?;
     Ok(ObjectLock { mode, duration })
 }
@@ -241,7 +243,7 @@ impl CommonArgs {
 
     /// Rejects `--compress` for an archive that the product encrypts, because encrypted data does not compress.
     pub(super) fn check_not_compressed(&self) -> Result<(), CliError> {
-        if self.compress == "none" {
+        if self.compress.eq_ignore_ascii_case("none") {
             return Ok(());
         }
         Err(CliError::Usage(

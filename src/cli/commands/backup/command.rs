@@ -60,7 +60,7 @@ pub(super) struct CommandArgs {
     /// of tar itself need no option; the output of a script does. Retention keeps all archives that an increment needs.
     /// If a script makes both kinds, call it from two backups with the same --name. `full` never overrules tar's
     /// --newer or snapshot file.
-    #[arg(long, value_name = "LEVEL", hide_possible_values = true)]
+    #[arg(long, value_name = "LEVEL", hide_possible_values = true, ignore_case = true)]
     level: Option<StatedLevel>,
     /// File to pass to the command on standard input
     ///

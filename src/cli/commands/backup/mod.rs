@@ -42,7 +42,7 @@ use veritar_rule::built_in_rules;
 use veritar_verify::Verdict;
 
 use crate::cli::args::secrets::{Secrets, opening_with_secrets};
-use crate::cli::args::{files, options, time_range};
+use crate::cli::args::{files, options, times};
 use crate::cli::terminal::exit::{CliError, Exit};
 use crate::cli::terminal::output;
 use crate::cli::terminal::signals::Signals;
@@ -200,7 +200,7 @@ impl PreparedBackup {
 
     fn context(&self, signals: &Signals, notifiers: &[Arc<Notifier>]) -> BackupContext {
         let progress = progress_handler(Arc::clone(&self.progress), self.product.name(), notifiers.to_vec());
-        let now = jiff::Timestamp::now().to_zoned_datetime(time_range::local_zone());
+        let now = jiff::Timestamp::now().to_zoned_datetime(times::local_zone());
         BackupContext::new(Arc::clone(&signals.stop), now, progress)
     }
 
@@ -415,7 +415,7 @@ fn parse_compression(text: &str) -> Result<Compression, CliError> {
     };
     let invalid =
         || CliError::Usage(format!("invalid value {text:?} for --compress; use none, gzip[:LEVEL] or zstd[:LEVEL]"));
-    match (format, level) {
+    match (format.to_ascii_lowercase().as_str(), level) {
         ("none", None) => Ok(Compression::None),
         ("gzip", level) => level.unwrap_or("6").parse().map(Compression::Gzip).map_err(|_| invalid()),
         ("zstd", level) => level.unwrap_or("3").parse().map(Compression::Zstd).map_err(|_| invalid()),

@@ -32,7 +32,7 @@ pub(super) struct MsrArgs {
     ///
     /// By default, veritar looks for MSR in Kubernetes. If that fails, and you gave no context, namespace or claim, it
     /// looks on this node of a Swarm.
-    #[arg(long, value_name = "NAME", hide_short_help = true)]
+    #[arg(long, value_name = "NAME", hide_short_help = true, ignore_case = true)]
     orchestrator: Option<OrchestratorName>,
     /// Address of the Docker engine, as for `docker -H`
     ///

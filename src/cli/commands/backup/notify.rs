@@ -53,7 +53,7 @@ pub(super) struct NotifyArgs {
     pub(super) notify: Option<String>,
     /// When to run the --notify command
     #[arg(long, value_name = "WHEN", default_value = "failure", help_heading = "Notifications")]
-    #[arg(hide_short_help = true)]
+    #[arg(hide_short_help = true, ignore_case = true)]
     pub(super) notify_on: NotifyOn,
     /// Report start, success and failure to this URL
     ///

@@ -55,7 +55,7 @@ pub(super) struct UcpArgs {
     ///
     /// `yes` turns the labels off, and `no` leaves them on. `auto` turns them off if the Docker engine uses SELinux.
     #[arg(long, value_name = "WHEN", default_value = "auto")]
-    #[arg(hide_short_help = true)]
+    #[arg(hide_short_help = true, ignore_case = true)]
     selinux: Selinux,
     /// Have UCP write a temporary file to this directory
     ///

@@ -78,7 +78,7 @@ pub(crate) struct Diff {
     /// Do not compare these properties
     ///
     /// Separate several properties with commas. If you ignore `content`, veritar computes no digests.
-    #[arg(long = "ignore-property", value_name = "PROPERTIES", value_delimiter = ',')]
+    #[arg(long = "ignore-property", value_name = "PROPERTIES", value_delimiter = ',', ignore_case = true)]
     pub(crate) ignore: Vec<IgnoredProperty>,
     /// Ignore modes, owners, times and attributes
     ///
@@ -104,7 +104,7 @@ pub(crate) struct Diff {
     #[arg(long, value_name = "N", default_value = "0", hide_default_value = true, hide_short_help = true)]
     strip_components: usize,
     /// Output format
-    #[arg(long, value_name = "FORMAT", default_value = "text")]
+    #[arg(long, value_name = "FORMAT", default_value = "text", ignore_case = true)]
     pub(crate) format: ReportFormat,
     /// When the backup began
     ///

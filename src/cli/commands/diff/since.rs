@@ -2,7 +2,7 @@
 
 use veritar_verify::TimeRange;
 
-use crate::cli::args::time_range;
+use crate::cli::args::times;
 
 /// The value of `--since`.
 #[derive(Debug, Clone, Copy)]
@@ -12,8 +12,6 @@ pub(crate) struct Since {
     pub(super) is_now: bool,
 }
 
-pub(super) fn parse(typed: &str) -> Result<Since, &'static str> {
-    time_range::parse(typed, &time_range::local_zone())
-        .map(|range| Since { range, is_now: typed == "now" })
-        .ok_or("give a time such as 2026-03-01T02:00:00Z or '2026-03-01 03:00', a date, @SECONDS, or `now`")
+pub(super) fn parse(typed: &str) -> Result<Since, String> {
+    Ok(Since { range: times::range(typed)?, is_now: typed == "now" })
 }

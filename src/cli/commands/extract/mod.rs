@@ -101,7 +101,7 @@ pub(crate) struct ExtractArgs {
     ///
     /// By default, veritar restores the numbers, and warns if a name has another number on this machine. Names are
     /// looked up in /etc/passwd and /etc/group.
-    #[arg(long, value_name = "BY", hide_short_help = true)]
+    #[arg(long, value_name = "BY", hide_short_help = true, ignore_case = true)]
     owners: Option<Owners>,
     /// Fail if any file would differ from the archive
     ///
@@ -161,7 +161,7 @@ pub(crate) struct ExtractArgs {
     #[command(flatten)]
     names: CharsetArgs,
     /// Format of the report
-    #[arg(long, value_name = "FORMAT", default_value = "text")]
+    #[arg(long, value_name = "FORMAT", default_value = "text", ignore_case = true)]
     format: ReportFormat,
     /// Show all findings
     #[arg(long, short, hide_short_help = true)]

@@ -1,12 +1,10 @@
 //! Defines the options that select members by their modification time and size.
 
 use clap::Args as ClapArgs;
-use jiff::SignedDuration;
-use veritar_core::{Timestamp, parse_duration};
+use veritar_core::{Timestamp, parse_size};
 use veritar_verify::MemberBounds;
 
-use crate::cli::args::time_range;
-use crate::cli::args::values::number;
+use crate::cli::args::times;
 use crate::cli::terminal::exit::CliError;
 
 const HEADING: &str = "Time and size";
@@ -26,13 +24,13 @@ pub(super) struct BoundsArgs {
     modified_before: Option<Timestamp>,
     /// Find files of at least this size, such as 100M
     ///
-    /// Give a number of bytes, optionally with K, M, G or T for a power of 1024.
-    #[arg(long, value_name = "SIZE", value_parser = size, help_heading = HEADING, hide_short_help = true)]
+    /// Give a number of bytes, optionally with K, M, G or T for a power of 1024, as in 1.5G or '82.9 KiB'.
+    #[arg(long, value_name = "SIZE", value_parser = parse_size, help_heading = HEADING, hide_short_help = true)]
     min_size: Option<u64>,
     /// Find files of at most this size
     ///
     /// SIZE is written as for --min-size.
-    #[arg(long, value_name = "SIZE", value_parser = size, help_heading = HEADING, hide_short_help = true)]
+    #[arg(long, value_name = "SIZE", value_parser = parse_size, help_heading = HEADING, hide_short_help = true)]
     max_size: Option<u64>,
 }
 
@@ -50,17 +48,8 @@ impl BoundsArgs {
     }
 }
 
-fn time(typed: &str) -> Result<Timestamp, &'static str> {
-    let ago = || {
-        if !typed.ends_with(char::is_alphabetic) {
-            return None;
-        }
-        let age = parse_duration(typed)?;
-        jiff::Timestamp::now().checked_sub(SignedDuration::try_from(age).ok()?).ok()
-    };
-    let time = time_range::parse(typed, &time_range::local_zone()).map(|range| range.earliest).or_else(ago);
-    let time =
-        time.ok_or("give a time such as 2026-03-01T02:00:00Z or '2026-03-01 03:00', a date, or an age such as 7d")?;
+fn time(typed: &str) -> Result<Timestamp, String> {
+    let time = times::start(typed)?;
     // Before 1970, jiff counts the fraction backwards, and an archive counts it forwards.
     Ok(match u32::try_from(time.subsec_nanosecond()) {
         Ok(nanoseconds) => Timestamp { seconds: time.as_second(), nanoseconds },
@@ -71,6 +60,3 @@ fn time(typed: &str) -> Result<Timestamp, &'static str> {
     })
 }
 
-fn size(typed: &str) -> Result<u64, &'static str> {
-    number(typed).ok_or("give a number of bytes, optionally with K, M, G or T")
-}

@@ -119,7 +119,7 @@ pub(crate) struct FindArgs {
     #[command(flatten)]
     names: CharsetArgs,
     /// Output format
-    #[arg(long, value_name = "FORMAT", default_value = "text")]
+    #[arg(long, value_name = "FORMAT", default_value = "text", ignore_case = true)]
     format: FoundFormat,
     #[command(flatten)]
     stored: ResultsArgs,

@@ -187,7 +187,7 @@ impl Definition {
     /// Builds the definition. If there is a `subdirectory`, the results are stored in that subdirectory of `--results`.
     pub(super) fn new(audit: &AuditLine, subdirectory: Option<&str>) -> Result<Self, CliError> {
         // Invalid options are reported now, rather than by each container.
-        let verifying = options::verify_options(&audit.typed.checks, &audit.typed.reading, audit.typed.at.as_deref())?;
+        let verifying = options::verify_options(&audit.typed.checks, &audit.typed.reading, audit.typed.at)?;
         let grouping = audit_options(&audit.typed, &verifying)?.grouping;
         if audit.typed.results.is_none() {
             let message = "--results is missing; give a URL or a directory on a shared disk, where the \

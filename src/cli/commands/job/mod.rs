@@ -10,14 +10,16 @@ mod kubernetes;
 mod schedule;
 mod swarm;
 
-use std::ffi::OsString;
+use std::ffi::{OsStr, OsString};
 use std::io::Write as _;
 
 use clap::parser::ValueSource;
 use clap::{ArgMatches, Args as ClapArgs, Command, FromArgMatches, Id, Subcommand};
 
+use veritar_core::parse_size;
+
 use crate::cli::args::audit::Audit;
-use crate::cli::args::values;
+use crate::cli::args::times;
 use crate::cli::terminal::exit::{CliError, Exit};
 use crate::cli::terminal::output;
 use definition::Definition;
@@ -112,7 +114,7 @@ struct JobArgs {
     /// Memory limit of each container
     #[arg(
         long,
-        value_name = "BYTES",
+        value_name = "SIZE",
         default_value = "1G",
         value_parser = bytes,
         help_heading = "Job",
@@ -162,9 +164,10 @@ fn name(typed: &str) -> Result<String, String> {
 }
 
 fn bytes(typed: &str) -> Result<u64, String> {
-    values::number(typed)
-        .filter(|bytes| *bytes > 0)
-        .ok_or_else(|| "give a number of bytes, such as 512M or 2G".to_owned())
+    match parse_size(typed) {
+    Ok(0) => Err("give a size such as 512M or 2G".to_owned()),
+    parsed => parsed.map_err(|error| error.to_string()),
+}
 }
 
 /// The options of `audit`, both parsed and as individual arguments. Containers have neither the configuration files nor
@@ -208,7 +211,8 @@ impl ClapArgs for AuditLine {
 
 impl FromArgMatches for AuditLine {
     fn from_arg_matches(matches: &ArgMatches) -> Result<Self, clap::Error> {
-        let mut words = Vec::new();
+        let typed = Audit::from_arg_matches(matches)?;
+let mut words = Vec::new();
         for argument in Audit::augment_args(Command::new("audit")).get_arguments() {
             let id = argument.get_id().as_str();
             if matches.value_source(id).is_none_or(|source| source == ValueSource::DefaultValue) {
@@ -216,13 +220,22 @@ impl FromArgMatches for AuditLine {
             }
             let option = argument.get_long().map(|name| format!("--{name}"));
             let word = |value| AuditArgument { id: id.to_owned(), option: option.clone(), value };
-            if argument.get_action().takes_values() {
+            // The containers may have another time zone.
+let time = match id {
+    "at" => typed.at,
+    "before" => typed.before.time,
+    _ => None,
+};
+let lacks_zone = |value: &OsStr| value.to_str().is_some_and(times::lacks_zone);
+if let Some(time) = time.filter(|_| matches.get_raw(id).into_iter().flatten().any(lacks_zone)) {
+    words.push(word(Some(time.to_string().into())));
+} else if argument.get_action().takes_values() {
                 words.extend(matches.get_raw(id).into_iter().flatten().map(|value| word(Some(value.to_owned()))));
             } else {
                 words.push(word(None));
             }
         }
-        Ok(Self { typed: Audit::from_arg_matches(matches)?, words })
+        Ok(Self { typed, words })
     }
 
     fn update_from_arg_matches(&mut self, matches: &ArgMatches) -> Result<(), clap::Error> {

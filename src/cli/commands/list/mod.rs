@@ -93,7 +93,7 @@ pub(crate) struct List {
     #[command(flatten)]
     pub(crate) volumes: VolumeArgs,
     /// Format of the listing
-    #[arg(long, value_name = "FORMAT", default_value = "text")]
+    #[arg(long, value_name = "FORMAT", default_value = "text", ignore_case = true)]
     pub(crate) format: ListFormat,
     /// List digests of each member, such as sha256
     ///

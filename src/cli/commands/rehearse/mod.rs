@@ -100,7 +100,7 @@ pub(crate) struct RehearseArgs {
     #[arg(long, value_name = "FILE")]
     history: Option<PathBuf>,
     /// Format of standard output
-    #[arg(long, value_name = "FORMAT", default_value = "text")]
+    #[arg(long, value_name = "FORMAT", default_value = "text", ignore_case = true)]
     format: ReportFormat,
     /// Also write a report to a file
     ///

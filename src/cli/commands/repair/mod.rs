@@ -79,7 +79,7 @@ pub(crate) struct RepairArgs {
     #[arg(long, value_name = "FILE", hide_short_help = true)]
     listing: Vec<PathBuf>,
     /// Format of the report
-    #[arg(long, value_name = "FORMAT", default_value = "text")]
+    #[arg(long, value_name = "FORMAT", default_value = "text", ignore_case = true)]
     format: ReportFormat,
     #[command(flatten)]
     pub(crate) reading: ReadArgs,

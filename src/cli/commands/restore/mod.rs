@@ -34,7 +34,7 @@ use veritar_verify::FoundArchives;
 use crate::cli::args::archive_path::path_parser;
 use crate::cli::args::audit::{BeforeArgs, PartName, repeated_options};
 use crate::cli::args::secrets::Secrets;
-use crate::cli::args::{CheckArgs, FailOn, ReadArgs, TableArgs, options, time_range};
+use crate::cli::args::{CheckArgs, FailOn, ReadArgs, TableArgs, options, times};
 use crate::cli::read::restore_audit::{accept_any_age, audit_for_restore};
 use crate::cli::read::{audit_run, search};
 use crate::cli::terminal::exit::{CliError, Exit};
@@ -70,7 +70,7 @@ pub(crate) struct RestoreArgs {
     /// Parts to restore, separated by commas
     ///
     /// By default, every part that has a backup is restored.
-    #[arg(long, value_name = "PARTS", value_delimiter = ',')]
+    #[arg(long, value_name = "PARTS", value_delimiter = ',', ignore_case = true)]
     parts: Vec<PartName>,
     /// Directory for the saved restore steps and for downloads
     ///
@@ -292,7 +292,7 @@ fn audit_archives(args: &RestoreArgs) -> Result<(Audit, Vec<ArchiveRecord>), Cli
     accept_any_age(&mut verifying)?;
     let mut audit_options = AuditOptions::at(Timestamp::now());
     audit_options.before = args.before.time;
-    audit_options.grouping.zone = time_range::local_zone();
+    audit_options.grouping.zone = times::local_zone();
     audit_options.grouping.tables = Arc::new(SeriesTables::new(args.tables.series_tables.iter().cloned()));
     audit_options.series.repeated =
         repeated_options(&args.checks, &args.reading, &verifying, &audit_options.grouping.tables);

@@ -36,7 +36,7 @@ pub(super) struct TargetArgs {
     #[arg(long, value_name = "URL", value_parser = https_url, help_heading = "Registry", hide_short_help = true)]
     ucp_url: Option<String>,
     /// System that runs MSR 3, in place of the one in the receipt
-    #[arg(long, value_name = "NAME", help_heading = "Registry", hide_short_help = true)]
+    #[arg(long, value_name = "NAME", help_heading = "Registry", hide_short_help = true, ignore_case = true)]
     orchestrator: Option<OrchestratorName>,
     /// Installation of MSR 3, in place of the one in the receipt
     #[arg(long, value_name = "NAME", value_parser = NonEmptyStringValueParser::new())]

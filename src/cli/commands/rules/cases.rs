@@ -16,7 +16,7 @@ use veritar_rule::{
 use veritar_verify::{Archive, HashAlgorithms, Outcome, ReadOptions, VerifyOptions, verify};
 
 use crate::cli::args::secrets::Secrets;
-use crate::cli::args::{files, options, values};
+use crate::cli::args::{files, options, times};
 use crate::cli::terminal::exit::{CliError, Exit};
 use crate::cli::terminal::output;
 
@@ -207,7 +207,7 @@ fn case(mut table: TableReader<'_>, directory: &Path, problems: &Problems) -> Op
         unknown_code(id, problems);
     }
     let at = at.and_then(|at| {
-        let time = values::day(&at.value);
+        let time = times::restore_time(&at.value).map(jiff::Timestamp::as_second);
         if time.is_err() {
             problems.invalid(&at.span, "`at` must be a date or a time, such as 2026-03-01 or 2026-03-01T08:00:00Z");
         }
