@@ -191,6 +191,7 @@ const RESTRICTED: &[(&str, &[&str])] = &[
             "backup/status",
             "backup/ucp_api/history.rs",
             "backup/swarm",
+            "cli/terminal/output.rs",
             "cli/commands/restore/plan.rs",
             "audit/series/contents.rs",
             "audit/render/points.rs",

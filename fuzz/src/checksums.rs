@@ -2,7 +2,7 @@
 
 use std::path::PathBuf;
 
-use veritar_core::{ChecksumAlgorithm, ChecksumLine, ChecksumLines, Entry, EntryKind, normalized};
+use veritar_core::{ChecksumAlgorithm, ChecksumLine, Entry, EntryKind, ListReader, normalized};
 use veritar_report::ListingFormat;
 use veritar_testkit::products::databases;
 use veritar_verify::{ChecksumList, ChecksumScope, Digests, Record};
@@ -62,8 +62,9 @@ fn check_written_lists(name: &[u8]) {
     let has_one_file = result.facts().iter().any(|(fact, value)| fact == "files" && value == "1");
     assert!(has_one_file && result.faults().is_empty(), "{}", mtree.escape_ascii());
 
-    let line = sums.strip_suffix(b"\n").expect("a line ends with a line feed");
-    let ChecksumLine::File(file) = ChecksumLines::default().line(line) else { panic!("{}", line.escape_ascii()) };
+    let mut lines = Vec::new();
+    ListReader::read_bytes(&sums, &mut |line| lines.push(line.parsed));
+    let Some(ChecksumLine::File(file)) = lines.first() else { panic!("{}", sums.escape_ascii()) };
     assert_eq!(file.digest, Some((ChecksumAlgorithm::Sha256, DIGEST.to_vec())));
     // The reader removes quotes around a name, because some programs add them.
     if !normalized(name).starts_with(b"\"") {

@@ -103,12 +103,12 @@ fn check_encodings(text: &[u8]) {
         let mut decoder = TextDecoder::default();
         let mut decoded = Vec::new();
         for piece in pieces {
-            decoder.update(piece, &mut decoded);
+            decoder.update(piece, &mut |text| decoded.extend_from_slice(text));
         }
-        decoder.finish(&mut decoded);
+        decoder.finish(&mut |text| decoded.extend_from_slice(text));
         assert_eq!(expected, decoded);
     }
-    assert_eq!(decode_utf8(text).is_ok(), std::str::from_utf8(&expected).is_ok());
+    assert_eq!(decode_utf8(text).is_ok(), std::str::from_utf8(&expected).is_ok() && !expected.contains(&0));
 
     let mut guesser = CharsetGuesser::default();
     guesser.add(text);

@@ -13,6 +13,7 @@ use crate::cluster::{BackupSet, Cluster, check_clusters, clusters};
 use crate::details::Details;
 use crate::observations::Observations;
 use crate::options::AuditOptions;
+use crate::points::LaterArchives;
 use crate::readiness::Readiness;
 use crate::series::{AllSeries, Series, SeriesAudit};
 
@@ -34,8 +35,8 @@ pub struct Audit {
     pub ignored: Vec<String>,
     /// The identifiers in `ignored` that were left out only because the user has ended all series of the cluster.
     pub ended: Vec<String>,
-    /// The number of archives that [`AuditOptions::before`] has left out.
-    pub(crate) later_archives: usize,
+    /// The archives that [`AuditOptions::before`] has left out.
+    pub(crate) later_archives: LaterArchives,
     /// The requirements that were checked.
     pub options: AuditOptions,
 }
@@ -171,7 +172,7 @@ pub(crate) fn audit_with(
         unread: Vec::new(),
         ignored,
         ended,
-        later_archives: 0,
+        later_archives: LaterArchives::default(),
         options: options.clone(),
     }
 }

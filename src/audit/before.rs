@@ -12,17 +12,17 @@ use veritar_history::document::ArchiveRecord;
 use crate::assessment::Audit;
 use crate::observations::Observations;
 use crate::packed::PackedRecords;
-use crate::points::Cutoff;
+use crate::points::{Cutoff, LaterArchives};
 
-/// Removes the backups after the points that the `first` audit has found. Returns how many of them exist.
+/// Removes the backups after the points that the `first` audit has found.
 pub(crate) fn remove_later_backups(
     first: &Audit,
     before: Timestamp,
     records: &mut Vec<ArchiveRecord>,
     packed: &mut PackedRecords,
     observed: &mut Observations,
-) -> usize {
-    let of_series: Vec<Cutoff> = first.series.listed.iter().map(|series| series.cutoff()).collect();
+) -> LaterArchives {
+    let of_series: Vec<Cutoff> = first.series.listed.iter().map(|series| series.cutoff(before)).collect();
     let cutoffs = || first.sets.iter().map(|set| &set.cutoff).chain(&of_series);
     let later: BTreeSet<&String> = cutoffs().flat_map(|cutoff| &cutoff.later).collect();
     let kept: BTreeSet<&String> = cutoffs().flat_map(|cutoff| &cutoff.kept).collect();
@@ -41,5 +41,5 @@ pub(crate) fn remove_later_backups(
     for receipt in records.iter_mut().filter_map(|record| record.receipt.as_mut()) {
         (receipt.vanished_successor, receipt.failed_successor) = (None, None);
     }
-    removed
+    LaterArchives { count: removed, passed_over: cutoffs().flat_map(|cutoff| cutoff.passed_over.clone()).collect() }
 }

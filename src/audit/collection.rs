@@ -24,6 +24,7 @@ use crate::members::{AuditDetails, HeldLists};
 use crate::observations::{Observations, SkippedFile};
 use crate::options::AuditOptions;
 use crate::packed::{PackedRecord, PackedRecords, summarize};
+use crate::points::LaterArchives;
 use crate::policy::{prepared, raise_severities, with_vendor_check};
 use crate::receipts::{add_receipts, ended_and_deleted, ended_and_rejected, without_rejected, without_unrestorable};
 use crate::record::{add_times, is_other_file};
@@ -200,7 +201,7 @@ impl<'a> BackupCollection<'a> {
 
         let archives: BTreeMap<String, &ArchivePath> = found.paths.iter().map(|path| (path.name(), path)).collect();
         let members = &|name: &str| sources.members?(archives.get(name)?);
-        let mut later_archives = 0;
+        let mut later_archives = LaterArchives::default();
         if let Some(before) = options.before {
             let details = AuditDetails { records: &records, packed: &packed, members };
             let first = audit_with(&records, &observed, &options, &details);

@@ -12,6 +12,16 @@ pub(crate) struct Cutoff {
     pub(crate) later: Vec<String>,
     /// The paths of the backups that stay, whatever their time is.
     pub(crate) kept: Vec<String>,
+    /// The names of the later backups that exist and were made in time, but are no points.
+    pub(crate) passed_over: Vec<String>,
+}
+
+/// The existing archives that an audit with `--before` has left out.
+#[derive(Debug, Default)]
+pub(crate) struct LaterArchives {
+    pub(crate) count: usize,
+    /// The names of those that were made in time, but belong to no point.
+    pub(crate) passed_over: Vec<String>,
 }
 
 /// A ready backup of a series, or a set of ready backups of a cluster that fit together.

@@ -25,22 +25,28 @@ use crate::publish::Target;
 /// Says which files are left out.
 #[derive(Debug, Default)]
 pub struct FileSelection {
-    /// Patterns for absolute paths.
-    pub absolute: Vec<NamePattern>,
-    /// Patterns for names, for paths in the archive, and for paths below a root.
-    pub relative: Vec<NamePattern>,
+    /// The patterns of `--exclude`.
+    pub exclusions: Vec<Exclusion>,
     /// Whether other file systems are left out.
     pub one_file_system: bool,
-    /// All patterns as the user typed them.
-    pub typed: Vec<Vec<u8>>,
+}
+
+/// A pattern for an absolute path if it begins with a slash. Otherwise, it is for names, for paths in the archive, and
+/// for paths below a root.
+#[derive(Debug)]
+pub struct Exclusion {
+    /// The pattern as the user typed it.
+    pub typed: Vec<u8>,
+    /// The compiled pattern.
+    pub pattern: NamePattern,
 }
 
 impl FileSelection {
     /// Returns a scope that has these exclusions, and no paths yet.
     pub(crate) fn scope(&self) -> Scope {
         let mut scope = Scope::default();
-        for pattern in &self.typed {
-            scope.add_exclusion(pattern);
+        for exclusion in &self.exclusions {
+            scope.add_exclusion(&exclusion.typed);
         }
         if self.one_file_system {
             scope.set_one_file_system();
@@ -60,25 +66,46 @@ pub(crate) struct Tree<'a> {
 
 impl PathSelector for Tree<'_> {
     fn selects(&self, member: &[u8]) -> bool {
-        let FileSelection { absolute, relative, .. } = self.selection;
-        if absolute.is_empty() && relative.is_empty() {
-            return false;
-        }
-        let matches =
-            |patterns: &[NamePattern], path: &[u8]| patterns.iter().any(|pattern| pattern.matches(&normalized(path)));
-        let member = normalized(member);
-        let matches_below = |(root, prefix): &(PathBuf, Vec<u8>)| {
-            let below =
-                member.strip_prefix(prefix.as_slice()).filter(|below| prefix.is_empty() || below.starts_with(b"/"));
-            below.is_some_and(|below| {
-                matches(relative, below) || matches(absolute, &[root.as_os_str().as_encoded_bytes(), below].join(&b'/'))
-            })
-        };
-        matches(relative, &member) || self.roots.iter().any(matches_below)
+        self.selection.exclusions.iter().any(|exclusion| self.is_excluded_by(exclusion, member))
     }
 }
 
 impl Tree<'_> {
+    fn is_excluded_by(&self, exclusion: &Exclusion, member: &[u8]) -> bool {
+        let member = normalized(member);
+        let is_absolute = exclusion.typed.starts_with(b"/");
+        if !is_absolute && exclusion.pattern.matches(&member) {
+            return true;
+        }
+        self.roots.iter().any(|(root, prefix)| {
+            let below =
+                member.strip_prefix(prefix.as_slice()).filter(|below| prefix.is_empty() || below.starts_with(b"/"));
+            let Some(below) = below else { return false };
+            let root = if is_absolute { root.as_os_str().as_encoded_bytes() } else { b"" };
+            exclusion.pattern.matches(&normalized(&[root, below].join(&b'/')))
+        })
+    }
+
+    /// Names the patterns that have left nothing out.
+    fn report_unused_exclusions(&self, excluded: &[&[u8]], report: &mut ProductReport) {
+        let mut unused = Vec::new();
+        for exclusion in &self.selection.exclusions {
+            if excluded.iter().any(|path| self.is_excluded_by(exclusion, path)) {
+                continue;
+            }
+            let pattern = escaped_short(&exclusion.typed);
+            if exclusion.typed.contains(&b',') && !exclusion.typed.contains(&b'{') {
+                let message = format!(
+                    "--exclude {pattern} matched nothing, because a comma does not separate patterns; repeat the option \
+                     for each pattern"
+                );
+                report.warnings.push(RunFinding::new(RunCode::Advice, pattern.clone(), message));
+            }
+            unused.push(pattern);
+        }
+        report.facts.extend((!unused.is_empty()).then(|| ("unmatched", unused.join(" "))));
+    }
+
     fn options<'o>(&'o self, context: &'o BackupContext) -> PackOptions<'o> {
         PackOptions {
             wait_for_writers: true,
@@ -149,6 +176,8 @@ impl Tree<'_> {
         }
         report.add_packed(&summary, Consistency::Unchanged);
         report.facts.extend((!excluded.is_empty()).then(|| ("excluded", excluded.len().to_string())));
+        let paths: Vec<&[u8]> = excluded.iter().map(|file| file.path.as_slice()).collect();
+        self.report_unused_exclusions(&paths, &mut report);
         Ok(report)
     }
 }

@@ -5,6 +5,7 @@
 use std::path::{Path, PathBuf};
 
 use veritar_core::{escaped, escaped_path, escaped_short};
+use veritar_io::Mount;
 use veritar_io::process::Command;
 
 use crate::client::{exited_with_error, lines, unexpected_output, with_hint};
@@ -164,10 +165,10 @@ impl Volume {
     /// # Errors
     /// Fails if this machine cannot read the volume. The message says why and what to do.
     pub fn local_directory(&self) -> Result<PathBuf, String> {
-        self.find_directory(&std::fs::read("/proc/self/mountinfo").unwrap_or_default())
+        self.find_directory(&Mount::all().unwrap_or_default())
     }
 
-    fn find_directory(&self, mountinfo: &[u8]) -> Result<PathBuf, String> {
+    fn find_directory(&self, mounts: &[Mount]) -> Result<PathBuf, String> {
         let volume = escaped(self.name.as_bytes());
         match &self.source {
             VolumeSource::Directory(path) if path.is_dir() => Ok(path.clone()),
@@ -191,7 +192,7 @@ impl Volume {
                     hostname()
                 ))
             }
-            VolumeSource::Nfs { server, path } => find_nfs_mount(mountinfo, server, path).ok_or_else(|| {
+            VolumeSource::Nfs { server, path } => find_nfs_mount(mounts, server, path).ok_or_else(|| {
                 let export = escaped_short(format!("{server}:{path}").as_bytes());
                 format!(
                     "volume {volume} is the NFS export {export}, which is not mounted here; mount it (`mount -t nfs -o \
@@ -212,55 +213,16 @@ impl Volume {
 }
 
 /// Returns the local path of the directory `path` on the NFS server `server`. If several mounts contain that directory,
-/// the most specific one is used. The format of `mountinfo` is described in proc(5).
-fn find_nfs_mount(mountinfo: &[u8], server: &str, path: &str) -> Option<PathBuf> {
-    let path = Path::new(path);
-    let mut best_length = None;
-    let mut local_path = None;
-    for line in mountinfo.split(|byte| *byte == b'\n') {
-        let Some(NfsMount { remote_directory, mount_point }) = NfsMount::parse(line, server) else { continue };
-        let prefix = if remote_directory.is_empty() { "/" } else { &remote_directory };
-        let Ok(rest) = path.strip_prefix(prefix) else { continue };
-
-        if best_length.is_none_or(|length| length < remote_directory.len()) {
-            best_length = Some(remote_directory.len());
-            local_path = Some(if rest.as_os_str().is_empty() { mount_point } else { mount_point.join(rest) });
-        }
-    }
-    local_path
-}
-
-/// A directory of an NFS server that is mounted on this machine.
-struct NfsMount {
-    /// The path on the server without a trailing slash, so the server's root directory is an empty string.
-    remote_directory: String,
-    mount_point: PathBuf,
-}
-
-impl NfsMount {
-    /// Parses a line of the form `ID PARENT DEVICE ROOT MOUNT_POINT … - TYPE SOURCE …`. Returns `None` unless it
-    /// describes an NFS mount from `server`.
-    fn parse(line: &[u8], server: &str) -> Option<Self> {
-        let (mount_fields, source_fields) = std::str::from_utf8(line).ok()?.split_once(" - ")?;
-        let mount_fields: Vec<&str> = mount_fields.split(' ').collect();
-        let source_fields: Vec<&str> = source_fields.split(' ').collect();
-        let [_id, _parent, _device, root, mount_point, ..] = mount_fields[..] else { return None };
-        let [file_system, source, ..] = source_fields[..] else { return None };
-        if !file_system.starts_with("nfs") {
-            return None;
-        }
-
-        // The source is `SERVER:EXPORT`. The root is `/`, unless this is a bind mount of a subdirectory.
-        let export = unescape_octal(source.strip_prefix(server)?.strip_prefix(':')?);
-        let root = unescape_octal(root);
-        let remote_directory = format!("{}{}", export.trim_end_matches('/'), root.trim_end_matches('/'));
-        Some(Self { remote_directory, mount_point: unescape_octal(mount_point).into() })
-    }
-}
-
-/// Decodes the octal escapes that the kernel uses for white space and backslashes in mountinfo.
-fn unescape_octal(field: &str) -> String {
-    field.replace("\\040", " ").replace("\\011", "\t").replace("\\012", "\n").replace("\\134", "\\")
+/// the most specific one is used.
+fn find_nfs_mount(mounts: &[Mount], server: &str, path: &str) -> Option<PathBuf> {
+    let locate = |mount: &Mount| {
+        let export = mount.source.to_str()?.strip_prefix(server)?.strip_prefix(':')?;
+        let remote_directory = Path::new("/").join(export).join(mount.root.strip_prefix("/").ok()?);
+        let rest = Path::new(path).strip_prefix(remote_directory).ok()?;
+        Some((rest.components().count(), mount.mount_point.components().chain(rest.components()).collect()))
+    };
+    let located = mounts.iter().filter(|mount| mount.file_system.starts_with("nfs")).filter_map(locate);
+    located.min_by_key(|(depth, _)| *depth).map(|(_, local_path)| local_path)
 }
 
 /// Checks the name of a Kubernetes object. It must consist of lower-case letters, digits, dashes and dots, and begin
@@ -324,7 +286,7 @@ mod tests {
             ("na", "/export", None),
             ("nas2", "/export", None),
         ] {
-            let actual = find_nfs_mount(mountinfo, server, path);
+            let actual = find_nfs_mount(&Mount::in_table(mountinfo), server, path);
             assert_eq!(actual.as_deref(), expected.map(Path::new), "{server}:{path}");
         }
     }
@@ -337,10 +299,10 @@ mod tests {
             (["", "", "", "", "rbd.csi.ceph.com", ""], "rbd.csi.ceph.com"),
             (["", "", "", "", "", ""], "kubectl describe persistentvolume pv"),
         ] {
-            let message = volume(&fields).find_directory(b"").unwrap_err();
+            let message = volume(&fields).find_directory(&[]).unwrap_err();
             assert!(message.contains(expected), "{message}");
         }
-        assert_eq!(volume(&["/", "", "", "", "", ""]).find_directory(b""), Ok("/".into()));
+        assert_eq!(volume(&["/", "", "", "", "", ""]).find_directory(&[]), Ok("/".into()));
     }
 
     #[test]
@@ -358,7 +320,7 @@ mod tests {
         let directory = tempfile::tempdir().unwrap();
         let path = directory.path().join("loop");
         std::os::unix::fs::symlink("loop", &path).unwrap();
-        let message = volume(&[path.to_str().unwrap(), "", "", "", "", ""]).find_directory(b"").unwrap_err();
+        let message = volume(&[path.to_str().unwrap(), "", "", "", "", ""]).find_directory(&[]).unwrap_err();
         assert!(message.contains("failed to open volume"), "{message}");
     }
 }

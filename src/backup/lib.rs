@@ -135,7 +135,7 @@ pub use context::BackupContext;
 pub use dtr::{Dtr, DtrOptions, UcpTrust};
 pub use encrypt::{ArchiveEncoding, CertificateFile, Compression, Encryption, SeipdVersion};
 pub use error::BackupError;
-pub use files::{FileSelection, FilesBackup};
+pub use files::{Exclusion, FileSelection, FilesBackup};
 pub use http::TrustedCas;
 pub use images::{ImageSource, Images, ImagesOptions};
 pub use kubernetes::KubernetesCluster;

@@ -200,6 +200,10 @@ codes! {
         "archive was rejected when it was written",
         "The report of `veritar backup` next to this file, a mark in the file, or the suffix `.failed` says that the backup failed. This is an error if the report is missing or the run did not finish, for example because the backup program failed. It is a warning if the run found damaged or missing data. `veritar verify` never passes such a file by default. The archive can look valid all the same. It is not used to restore a cluster.",
         "Use another backup. If the report shows that the failure does not matter, add `--severity source/rejected=info`.";
+    SOURCE_MISSING = "source/missing", Incomplete, Warning, Fail,
+        "a listed archive is gone",
+        "A checksum file lists an archive that the verified directory does not have. This is an error for a list from `--checksums`. For a list that veritar found itself it is a warning, unless the archive is older than all that remain.",
+        "Find the archive. If it was deleted on purpose, remove its line from the list.";
     SOURCE_NOT_RECORDED = "source/not-recorded", Unchecked, Info, Inconclusive,
         "no digest of this archive is recorded",
         "veritar found a receipt, checksum file or signature file, but that sidecar file does not list this archive. The archive was therefore not compared with a recorded digest.",
@@ -978,6 +982,10 @@ codes! {
         "forbidden member is present",
         "The backup was taken from the wrong place, or while the product was in the wrong state.",
         "Read the rule with `veritar rules show` to find out why this member is forbidden.";
+    RULE_FORBIDDEN_BELOW = "rule/forbidden-below", Advice, Warning, Fail,
+        "a forbidden name is present in a subdirectory",
+        "The path of a rule begins at the top of the archive, so `*.lock` does not match `shop/app.lock`. The rule probably misses what it was written for.",
+        "Begin the pattern with `**/` to forbid the name in every directory. If only the top is meant, set this code to `info` in the `[severity]` table of the rule file.";
     RULE_KIND = "rule/kind", Incomplete, Error, Fail,
         "member has the wrong type",
         "The rule expects another type of member at this path. For example, the archive may have a link or a directory in place of a file. The content of that file then cannot be restored.",

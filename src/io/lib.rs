@@ -45,6 +45,7 @@
 mod checksums;
 #[cfg(feature = "http")]
 pub mod http;
+mod mounts;
 mod parallel;
 mod path;
 pub mod platform;
@@ -55,11 +56,13 @@ mod source;
 mod spool;
 mod cleared;
 pub mod store;
+mod whole_file;
 
 pub use checksums::{ChecksumAlgorithms, ChecksumHasher};
 pub use cleared::cleared_on_drop;
 #[cfg(feature = "http")]
 pub use http::tls::tls_provider;
+pub use mounts::{MOUNT_TABLE, Mount, decode_mount_path};
 pub use parallel::map_in_parallel;
 pub use path::{
     ArchivePath, Child, StoredObject, absolute_spellings, file_version, hash_file_times, hash_file_times_if_exists,
@@ -75,3 +78,6 @@ pub use source::{
     touch_pages, whole_content, zeros,
 };
 pub use spool::{Spool, SpooledPiece};
+pub use whole_file::{
+    LimitedReader, OnExisting, directory_of, partial_file, publish_file, read_whole, sync_name, too_large,
+};

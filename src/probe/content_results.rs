@@ -23,7 +23,7 @@ const MAX_KEPT_BYTES: usize = 16 << 20;
 const FAULT_BYTES: usize = 512;
 
 /// The result of checking one member by its content.
-#[derive(Default)]
+#[derive(Default, Clone)]
 pub struct CheckedContent {
     /// The kind of database or dump, if the member is one.
     pub file: Option<SingleFile>,

@@ -124,6 +124,7 @@ pub use sqlite::{
     DatabaseLog, LogKind, LogReader, ROWS_IN_MISSING_LOG, SqliteDatabases, TaggedMember, may_have_rows_in_log,
 };
 pub use stated_digest::sha256_probe;
+pub use text_lines::ExpressionBudget;
 
 // Only the tests, benchmarks and fuzz targets use these.
 pub use pki::{PairCheck, PublicHalf, check_issuer, check_key};

@@ -1,13 +1,50 @@
 //! Applies the regular expressions of the probe `text` to the lines of a file. Messages never quote a line.
 
-use regex::Regex;
+use std::cell::Cell;
+
+use regex::{Regex, RegexBuilder};
 use veritar_core::{code, counted, escaped_short};
 
-use crate::kind::ProbeSettings;
+use crate::kind::{ProbeKind, ProbeSettings};
 use crate::result::ProbeResult;
 
 /// A line is held in memory while it is searched, so a longer one is reported as not checked.
 pub(crate) const MAX_SEARCHED_BYTES: usize = 1 << 20;
+
+/// The memory for all compiled expressions of one rule file.
+const MAX_TOTAL_MIB: usize = 128;
+
+/// The library only tells whether an expression fits a size, so it is charged the first of these that it fits. The last
+/// is the library's own limit.
+const SIZE_STEPS: [usize; 5] = [2 << 10, 16 << 10, 128 << 10, 1 << 20, 10 << 20];
+
+/// Adds up the sizes of the expressions in one rule file.
+#[derive(Default)]
+pub struct ExpressionBudget {
+    used_bytes: Cell<usize>,
+}
+
+impl ExpressionBudget {
+    /// Charges the expressions in the `settings` of a probe.
+    ///
+    /// # Errors
+    /// The total is exceeded. The error is a lower-case phrase.
+    pub fn charge(&self, kind: &ProbeKind, settings: &ProbeSettings) -> Result<(), String> {
+        let keys = ["required", "forbidden"].into_iter().filter(|_| kind.name == crate::text::KIND.name);
+        for text in keys.filter_map(|key| settings.get(key)).flatten() {
+            if self.used_bytes.get() > MAX_TOTAL_MIB << 20 {
+                return Err(format!(
+                    "the expressions of this file need more than {MAX_TOTAL_MIB} MiB; write `[0-9a-z]` in place of `\\w`, \
+                     or use smaller counts"
+                ));
+            }
+            let fits = |bytes: &usize| RegexBuilder::new(text).size_limit(*bytes).build().is_ok();
+            let bytes = SIZE_STEPS.into_iter().find(fits).unwrap_or(10 << 20);
+            self.used_bytes.set(self.used_bytes.get().saturating_add(bytes));
+        }
+        Ok(())
+    }
+}
 
 /// The settings `required` and `forbidden`, and the lines that have matched them.
 #[derive(Default)]

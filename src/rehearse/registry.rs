@@ -21,6 +21,7 @@ use veritar_core::known::rule_set;
 use veritar_core::{code, escaped_short, hex};
 use veritar_history::document::Restored;
 use veritar_io::Sha256;
+use walkdir::WalkDir;
 
 use super::sandbox::{Sandbox, find_program, missing_for_sandbox};
 use super::unix_http::Server;
@@ -74,7 +75,7 @@ pub(super) fn rehearse(
     let repositories = storage.join("repositories");
     let mut tags = Vec::new();
     if repositories.exists() {
-        find_tags(&repositories, &repositories, &mut tags).map_err(input_output)?;
+        find_tags(&repositories, &mut tags).map_err(input_output)?;
     }
     tags.sort();
 
@@ -149,31 +150,24 @@ struct Tag {
     digest: String,
 }
 
-/// Adds the tags in and below `directory`. Repositories are named by their path relative to `root`.
-fn find_tags(root: &Path, directory: &Path, tags: &mut Vec<Tag>) -> io::Result<()> {
+/// Adds the tags below `root`. Repositories are named by their path relative to it.
+fn find_tags(root: &Path, tags: &mut Vec<Tag>) -> io::Result<()> {
     let text = |path: &Path| path.to_string_lossy().into_owned();
-    for entry in std::fs::read_dir(directory)? {
-        let entry = entry?;
-        if !entry.file_type()?.is_dir() {
-            continue;
+    let mut walk = WalkDir::new(root).min_depth(1).into_iter().filter_entry(|entry| entry.file_type().is_dir());
+    while let Some(entry) = walk.next().transpose()? {
+        // Names with an underscore, such as `_layers`, are internal directories and not repositories.
+        if entry.file_name().as_encoded_bytes().starts_with(b"_") {
+            walk.skip_current_dir();
         }
-        match entry.file_name().as_encoded_bytes() {
-            b"_manifests" => {
-                let Ok(names) = std::fs::read_dir(entry.path().join("tags")) else { continue };
-                for name in names {
-                    let name = name?;
-                    let digest = std::fs::read_to_string(name.path().join("current/link")).unwrap_or_default();
-                    let repository = text(directory.strip_prefix(root).unwrap_or(directory));
-                    tags.push(Tag {
-                        repository,
-                        name: text(Path::new(&name.file_name())),
-                        digest: digest.trim().to_owned(),
-                    });
-                }
-            }
-            // Other names with an underscore, such as `_layers`, are internal directories and not repositories.
-            [b'_', ..] => {}
-            _ => find_tags(root, &entry.path(), tags)?,
+        let Some(repository) = entry.path().parent().filter(|_| entry.file_name() == "_manifests") else { continue };
+        for name in std::fs::read_dir(entry.path().join("tags")).into_iter().flatten() {
+            let name = name?;
+            let digest = std::fs::read_to_string(name.path().join("current/link")).unwrap_or_default();
+            tags.push(Tag {
+                repository: text(repository.strip_prefix(root).unwrap_or(repository)),
+                name: text(Path::new(&name.file_name())),
+                digest: digest.trim().to_owned(),
+            });
         }
     }
     Ok(())

@@ -7,7 +7,7 @@ use std::path::{Path, PathBuf};
 
 use veritar_archive::{HEAD_BYTES, PackOptions, SqlEngine, pack};
 use veritar_core::code::Severity;
-use veritar_core::{Secret, SecretProvider};
+use veritar_core::{Secret, SecretProvider, TextDecoder};
 use veritar_probe::{ClientOutline, ClientOutlineReader};
 use veritar_verify::{Archive, ArchiveReader, Digests, ReadOptions};
 
@@ -72,7 +72,11 @@ impl Source<'_> {
         watch: &Watch<'_>,
         out: &mut dyn Write,
     ) -> Result<(), Failure> {
-        self.stream(context, watch, &mut WithoutPrefix { prefix: b"\xEF\xBB\xBF", out })
+        let mut writer = DecodingWriter { decoder: TextDecoder::default(), out };
+        self.stream(context, watch, &mut writer)?;
+        let mut rest = Vec::new();
+        writer.decoder.finish(&mut |text| rest.extend_from_slice(text));
+        writer.out.write_all(&rest).map_err(input_output)
     }
 
     /// Reads a whole dump for MySQL or SQLite.
@@ -159,20 +163,20 @@ impl<F: FnMut(&[u8])> Write for Observer<F> {
     }
 }
 
-struct WithoutPrefix<'a> {
-    prefix: &'static [u8],
+struct DecodingWriter<'a> {
+    decoder: TextDecoder,
     out: &'a mut dyn Write,
 }
 
-impl Write for WithoutPrefix<'_> {
+impl Write for DecodingWriter<'_> {
     fn write(&mut self, bytes: &[u8]) -> io::Result<usize> {
-        match std::mem::take(&mut self.prefix).split_first() {
-            Some((first, rest)) if bytes.first() == Some(first) => {
-                self.prefix = rest;
-                Ok(1)
+        let mut written = Ok(());
+        self.decoder.update(bytes, &mut |text| {
+            if written.is_ok() {
+                written = self.out.write_all(text);
             }
-            _ => self.out.write(bytes),
-        }
+        });
+        written.map(|()| bytes.len())
     }
 
     fn flush(&mut self) -> io::Result<()> {

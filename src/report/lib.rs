@@ -79,7 +79,7 @@ pub use frame::{ListedFrame, write_frame};
 pub use github::{write_github, write_github_summary};
 pub use html::{Headline, write_html};
 pub use json::{
-    JsonLines, archive_record, frame_object, layers_document, report_document, write_diff_document,
+    JsonLayout, JsonLines, archive_record, frame_object, layers_document, report_document, write_diff_document,
     write_directory_diff_document, write_json, write_json_pretty,
 };
 pub use junit::write_junit;

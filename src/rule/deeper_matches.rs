@@ -1,13 +1,16 @@
 //! Finds the member that a user probably meant with a pattern such as `key.pem`, which only matches at the top.
 
 use std::collections::{HashMap, HashSet};
+use std::sync::Arc;
 
 use veritar_core::base_name;
 
+use crate::kind::RuleKind;
 use crate::pattern::Pattern;
+use crate::set::RuleSet;
 
 /// Each pattern with wildcards is tried on every member until it has matched. Further ones get no suggestion.
-const MAX_WILDCARD_PATTERNS: usize = 8;
+const MAX_WILDCARD_PATTERNS: usize = 32;
 
 /// The first path that ends in each pattern.
 #[derive(Default)]
@@ -20,6 +23,17 @@ pub(crate) struct DeeperMatches {
 }
 
 impl DeeperMatches {
+    /// Returns `None` unless one of `sets` has a `[[forbidden]]` that the user wrote.
+    pub(crate) fn for_forbidden_patterns(sets: &[Arc<RuleSet>]) -> Option<Self> {
+        let mut matches: Option<Self> = None;
+        for rule in sets.iter().filter(|set| set.is_from_user()).flat_map(|set| &set.rules).filter(|rule| rule.is_own) {
+            if let RuleKind::Forbidden(patterns) = &rule.kind {
+                patterns.iter().for_each(|pattern| matches.get_or_insert_default().watch(pattern));
+            }
+        }
+        matches
+    }
+
     pub(crate) fn watch(&mut self, pattern: &Pattern) {
         let text = &pattern.text;
         if !text.contains(['*', '?', '[', '{']) {

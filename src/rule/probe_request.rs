@@ -79,7 +79,7 @@ impl ProbeRequest {
     }
 
     /// Whether the same rules have made both requests.
-    pub(crate) fn is_same(&self, other: &Self) -> bool {
+    pub fn is_same(&self, other: &Self) -> bool {
         Arc::ptr_eq(&self.spec, &other.spec) && self.rules == other.rules
     }
 

@@ -1,12 +1,13 @@
 //! Estimates the size of an archive from the file sizes, to check the free space before packing.
 
-use std::fs::{DirEntry, File, Metadata};
+use std::fs::{File, Metadata};
 use std::io;
 use std::os::unix::fs::MetadataExt as _;
 use std::path::Path;
 use std::sync::atomic::Ordering;
 
 use veritar_core::escaped_path;
+use walkdir::WalkDir;
 
 use super::{PackOptions, sparse};
 
@@ -31,10 +32,10 @@ fn without_holes(path: &Path, size: u64) -> Option<u64> {
 }
 
 /// Estimates the bytes that the content of a regular file takes in the archive.
-fn stored_bytes(entry: &DirEntry, metadata: &Metadata) -> u64 {
+fn stored_bytes(path: &Path, metadata: &Metadata) -> u64 {
     let mut stored = metadata.len();
     if stored >= MIN_HOLE_SEARCH_BYTES
-        && let Some(data_bytes) = without_holes(&entry.path(), stored)
+        && let Some(data_bytes) = without_holes(path, stored)
     {
         stored = data_bytes;
     }
@@ -47,50 +48,48 @@ fn stored_bytes(entry: &DirEntry, metadata: &Metadata) -> u64 {
 /// # Errors
 /// A directory could not be read, or [`stop`](PackOptions::stop) was set.
 pub fn estimate_size(root: &Path, options: &PackOptions<'_>) -> io::Result<u64> {
-    let with_path = |path: &Path| {
-        let path = escaped_path(path).to_string();
-        move |error: io::Error| io::Error::new(error.kind(), format!("{path}: {error}"))
-    };
-
-    let device = std::fs::metadata(root).map_err(with_path(root))?.dev();
+    let with_path =
+        |path: &Path, error: &io::Error| io::Error::new(error.kind(), format!("{}: {error}", escaped_path(path)));
+    let device = std::fs::metadata(root).map_err(|error| with_path(root, &error))?.dev();
     let mut bytes = (HEADER_BLOCKS + RECORD_BLOCKS) * BLOCK_BYTES;
-    let mut directories = vec![root.to_path_buf()];
-    while let Some(directory) = directories.pop() {
+    let mut walk = WalkDir::new(root).min_depth(1).into_iter();
+    while let Some(entry) = walk.next() {
         if options.stop.is_some_and(|stop| stop.load(Ordering::Relaxed)) {
             return Err(io::Error::new(io::ErrorKind::Interrupted, "interrupted"));
         }
-        let entries = match std::fs::read_dir(&directory) {
-            Ok(entries) => entries,
-            Err(error) if error.kind() == io::ErrorKind::NotFound => continue,
-            Err(error) => return Err(with_path(&directory)(error)),
+        if let Ok(entry) = &entry
+            && is_excluded_by_path(entry.path(), root, options)
+        {
+            if entry.file_type().is_dir() {
+                walk.skip_current_dir();
+            }
+            continue;
+        }
+        let (metadata, entry) = match entry.and_then(|entry| Ok((entry.metadata()?, entry))) {
+            Ok(found) => found,
+            Err(error) => match error.io_error().filter(|cause| cause.kind() != io::ErrorKind::NotFound) {
+                Some(cause) => return Err(with_path(error.path().unwrap_or(root), cause)),
+                None => continue,
+            },
         };
-        for entry in entries {
-            let entry = entry.map_err(with_path(&directory))?;
-            let member = || {
-                [&options.prefix, entry.path().strip_prefix(root).unwrap_or(root).as_os_str().as_encoded_bytes()]
-                    .join(&b'/')
-            };
-            if options.exclude_paths.is_some_and(|excluded| excluded.selects(&member())) {
-                continue;
-            }
-            let metadata = match entry.metadata() {
-                Ok(metadata) => metadata,
-                Err(error) if error.kind() == io::ErrorKind::NotFound => continue,
-                Err(error) => return Err(with_path(&entry.path())(error)),
-            };
-            if options.exclude.contains(&(metadata.dev(), metadata.ino())) {
-                continue;
-            }
 
-            bytes = bytes.saturating_add(HEADER_BLOCKS * BLOCK_BYTES);
-            if metadata.is_dir() && (!options.one_file_system || metadata.dev() == device) {
-                directories.push(entry.path());
-            } else if metadata.is_file() {
-                bytes = bytes.saturating_add(stored_bytes(&entry, &metadata));
-            }
+        let is_excluded = options.exclude.contains(&(metadata.dev(), metadata.ino()));
+        if entry.file_type().is_dir() && (is_excluded || (options.one_file_system && metadata.dev() != device)) {
+            walk.skip_current_dir();
+        }
+        if !is_excluded {
+            let content_bytes = if metadata.is_file() { stored_bytes(entry.path(), &metadata) } else { 0 };
+            bytes = bytes.saturating_add(HEADER_BLOCKS * BLOCK_BYTES).saturating_add(content_bytes);
         }
     }
     Ok(bytes)
+}
+
+fn is_excluded_by_path(path: &Path, root: &Path, options: &PackOptions<'_>) -> bool {
+    options.exclude_paths.is_some_and(|excluded| {
+        let below_root = path.strip_prefix(root).unwrap_or(root).as_os_str().as_encoded_bytes();
+        excluded.selects(&[&options.prefix, below_root].join(&b'/'))
+    })
 }
 
 #[cfg(test)]

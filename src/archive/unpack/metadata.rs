@@ -5,7 +5,7 @@ use std::os::fd::BorrowedFd;
 
 use rustix::fs::{AtFlags, Gid, Mode, Stat, Timespec, Timestamps, UTIME_OMIT, Uid, XattrFlags};
 use rustix::io::{Errno, Result};
-use veritar_core::{Attribute, Entry, EntryKind, Timestamp, from_hex};
+use veritar_core::{Attribute, Entry, EntryKind, Timestamp};
 use veritar_io::platform;
 
 use super::acl;
@@ -212,18 +212,6 @@ fn owning_group_permissions(entry: &Entry<'_>) -> Option<u32> {
     in_binary.or_else(|| attribute_value(entry, ACCESS_ACL_TEXT).map(acl::owning_group_permissions))
 }
 
-/// Decodes the name of an attribute. A pax keyword cannot contain `=`, so programs write it as `%3D`.
-fn percent_decoded(name: &[u8]) -> Vec<u8> {
-    let mut decoded = Vec::with_capacity(name.len());
-    let mut rest = name;
-    while let Some((&byte, after)) = rest.split_first() {
-        let escaped: Option<[u8; 1]> = if byte == b'%' { after.get(..2).and_then(from_hex) } else { None };
-        decoded.push(escaped.map_or(byte, |[byte]| byte));
-        rest = if escaped.is_some() { &after[2..] } else { after };
-    }
-    decoded
-}
-
 impl Values {
     /// Returns the bits of the mode that grant privileges. On a directory, they only affect the group of new files.
     fn set_id_bits(&self) -> u32 {
@@ -236,7 +224,8 @@ impl Values {
             ACCESS_ACL | ACCESS_ACL_TEXT | DEFAULT_ACL | DEFAULT_ACL_TEXT => {}
             b"SCHILY.acl.ace" => warn(UnpackWarning::AclUnusable),
             b"RHT.security.selinux" => self.set_attribute(b"security.selinux".to_vec(), [value, &b"\0"[..]].concat()),
-            _ => self.set_attribute(percent_decoded(name), value.clone()),
+            // A pax keyword cannot contain `=`, so programs write it as `%3D`.
+            _ => self.set_attribute(percent_encoding::percent_decode(name).collect(), value.clone()),
         }
     }
 

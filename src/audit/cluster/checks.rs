@@ -32,7 +32,7 @@ use crate::cluster::BackupSet;
 use crate::details::Details;
 use crate::options::AuditOptions;
 use crate::part::{Part, PartStatus};
-use crate::points::{Cutoff, may_hide_point, no_point};
+use crate::points::{may_hide_point, no_point};
 use crate::readiness::readiness_of;
 use crate::run_warnings::run_warnings;
 use crate::series::{AllSeries, PartJob};
@@ -113,7 +113,7 @@ fn check_cluster(
     BackupSet {
         verdict: readiness_of(&findings, options.fail_on_warning),
         cluster: cluster.id.clone(),
-        cutoff: if options.before.is_some() { cutoff(asked_point.as_deref(), &checked) } else { Cutoff::default() },
+        cutoff: options.before.map(|before| cutoff(asked_point.as_deref(), &checked, before)).unwrap_or_default(),
         lacks_asked_point: options.before.is_some() && asked_point.is_none(),
         points,
         parts,

@@ -56,7 +56,7 @@ fn next_point(
 }
 
 /// Says which backups of the `checked` parts come after a `point`. Without a point, all stay.
-pub(super) fn cutoff(point: Option<&[Part]>, checked: &[CheckedPart]) -> Cutoff {
+pub(super) fn cutoff(point: Option<&[Part]>, checked: &[CheckedPart], before: Timestamp) -> Cutoff {
     let mut cutoff = Cutoff::default();
     for part in checked {
         let all_series = || part.spares.iter().map(|spare| &spare.series).chain([&part.leading]);
@@ -72,7 +72,7 @@ pub(super) fn cutoff(point: Option<&[Part]>, checked: &[CheckedPart]) -> Cutoff 
             let own_position = series.backups.iter().position(|backup| backup.record == index);
             for (position, backup) in series.backups.iter().enumerate() {
                 if own_position.map_or(backup.start() > chosen.start(), |own| position > own) {
-                    cutoff.later.push(backup.path.clone());
+                    backup.add_to_later(&mut cutoff, before);
                 }
             }
         }

@@ -78,9 +78,16 @@ impl<'a> PointDocument<'a> {
     }
 }
 
+fn count_expired(ends: impl Iterator<Item = Option<CertificateTime>>) -> usize {
+    let now = CertificateTime(Timestamp::now().as_second());
+    ends.flatten().filter(|end| *end < now).count()
+}
+
 /// The figures that sum up the restore points.
 pub(super) struct PointSummary {
     count: usize,
+    /// The number of points with a certificate that has expired since.
+    expired: usize,
     gap: Option<Gap>,
     restorable_until: Option<CertificateTime>,
 }
@@ -88,17 +95,29 @@ pub(super) struct PointSummary {
 impl PointSummary {
     pub(super) fn of_set(set: &BackupSet, records: &[ArchiveRecord], now: Timestamp) -> Self {
         let gap = longest_gap(set.points.iter().map(|point| point.time), now);
-        Self { count: set.points.len(), gap, restorable_until: set.restorable_until(records) }
+        let ends = set.points.iter().map(|point| end_of_set(point.archives.iter().copied(), records));
+        Self {
+            count: set.points.len(),
+            expired: count_expired(ends),
+            gap,
+            restorable_until: set.restorable_until(records),
+        }
     }
 
     pub(super) fn of_series(series: &Series, records: &[ArchiveRecord], now: Timestamp) -> Self {
         let gap = longest_gap(series.point_times(), now);
-        Self { count: series.point_times().count(), gap, restorable_until: series.restorable_until(records) }
+        // Finding the chain of each point takes time, and few series have certificates.
+        let points = series.restorable_until(records).into_iter().flat_map(|_| series.restore_points());
+        let expired = count_expired(points.map(|point| end_of_chain(&point.archives, records)));
+        Self { count: series.point_times().count(), expired, gap, restorable_until: series.restorable_until(records) }
     }
 
     /// Returns the text that follows the indentation of its line.
     pub(super) fn describe(&self) -> String {
         let mut text = counted(self.count, "restore point");
+        if self.expired > 0 {
+            text += &format!(" ({} with an expired certificate)", self.expired);
+        }
         // With one point, the gap is only its age.
         if let Some(gap) = self.gap.filter(|_| self.count > 1) {
             let [from, to] = [gap.from, gap.to].map(|time| time.strftime("%F"));

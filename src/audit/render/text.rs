@@ -17,6 +17,7 @@ use crate::alarms::warns_of_loss;
 use crate::assessment::Audit;
 use crate::cluster::BackupSet;
 use crate::older::is_about_older_backup;
+use crate::points::LaterArchives;
 use crate::readiness::Readiness;
 use crate::render::RestoreStep;
 use crate::render::failed_cluster::{reason_of_failure, write_failed_cluster, write_warning_lines};
@@ -226,9 +227,20 @@ pub(super) fn write_points(
 }
 
 fn write_later_archives(out: &mut dyn TextWriter, audit: &Audit) -> io::Result<()> {
-    let Some(before) = audit.options.before.filter(|_| audit.later_archives > 0) else { return Ok(()) };
-    let later = counted_as(audit.later_archives, "later archive was", "later archives were");
-    out.prose("", &format!("This is the last point before {}; {later} ignored.", before.strftime(TIME_FORMAT)))
+    const MAX_NAMES: usize = 4;
+
+    let LaterArchives { count, passed_over } = &audit.later_archives;
+    let Some(before) = audit.options.before.filter(|_| *count > 0) else { return Ok(()) };
+    let later = counted_as(*count, "later archive was", "later archives were");
+    out.prose("", &format!("This is the last point before {}; {later} ignored.", before.strftime(TIME_FORMAT)))?;
+    if passed_over.is_empty() {
+        return Ok(());
+    }
+    let names = passed_over[..passed_over.len().min(MAX_NAMES)].join(", ");
+    let more = if passed_over.len() > MAX_NAMES { ", …" } else { "" };
+    let subject =
+        counted_as(passed_over.len(), "of them was made in time, but is", "of them were made in time, but are");
+    out.prose("", &format!("{subject} damaged, incomplete or without a set: {names}{more}"))
 }
 
 /// Writes the clusters that were left out.

@@ -116,8 +116,8 @@ pub(super) fn version(archive: &ArchivePath, checksums: &FolderChecksums) -> io:
 }
 
 /// Whether the patterns of the rules still find the same `files` next to `archive`.
-pub(super) fn are_unchanged(files: &RequestedFiles, archive: &ArchivePath) -> bool {
-    requested_files_version(archive, &files.patterns).is_ok_and(|version| version == files.version)
+pub(super) fn are_unchanged(files: &RequestedFiles, archive: &ArchivePath, known: &FolderChecksums) -> bool {
+    requested_files_version(archive, &files.patterns, known).is_ok_and(|version| version == files.version)
 }
 
 /// Returns a digest of everything besides the archive that a verdict depends on.

@@ -427,7 +427,11 @@ impl Results {
             "it has changed since it was verified, at least in its times or sidecar files"
         } else if entry.settings != self.settings_for(archive) {
             "it was verified with other options, rules or secrets, or by another version of veritar"
-        } else if entry.requested_files.as_ref().is_some_and(|files| !inputs::are_unchanged(files, archive)) {
+        } else if entry
+            .requested_files
+            .as_ref()
+            .is_some_and(|files| !inputs::are_unchanged(files, archive, &self.checksums))
+        {
             "a file that the rules require next to it has changed"
         } else if entry.age() > MAX_AGE {
             "its result is older than a week"

@@ -1,6 +1,6 @@
 //! Collects the facts about each backup of a series: its condition, its time and its size.
 
-use jiff::Timestamp;
+use jiff::{SignedDuration, Timestamp};
 use tracing::debug;
 use veritar_core::code::{self, Severity};
 use veritar_core::known::recorded;
@@ -300,7 +300,20 @@ impl Backup {
 
     /// Whether it was certainly made before `time`, if there is such a limit.
     pub(crate) fn is_before(&self, time: Option<Timestamp>) -> bool {
-        time.is_none_or(|time| self.time.is_some_and(|own| own.end < time))
+        time.is_none_or(|time| self.latest_time().is_some_and(|own| own < time))
+    }
+
+    /// A name may have the local time of another zone, and a backup may run for hours. A member that is somewhat newer
+    /// than the backup shows that. One that is much newer only shows a wrong clock.
+    fn latest_time(&self) -> Option<Timestamp> {
+        const MAX_DELAY: SignedDuration = SignedDuration::from_hours(14);
+
+        let end = self.time?.end;
+        Some(
+            self.newest_member
+                .filter(|member| member.duration_since(end) <= MAX_DELAY)
+                .map_or(end, |member| member.max(end)),
+        )
     }
 
     /// Returns the name of the archive that this one builds on, if tar's snapshot file or a label has shown it.

@@ -1,5 +1,6 @@
 //! Proposes tables for the series that an audit has inferred.
 
+use std::cell::LazyCell;
 use std::collections::BTreeSet;
 use std::fmt;
 use std::path::Path;
@@ -12,6 +13,7 @@ use veritar_history::{
 };
 use veritar_io::absolute_spellings;
 
+use super::draft_index::DraftIndex;
 use super::grouping::{Group, Member};
 use super::{AllSeries, Series, backup};
 use crate::acceptance::advice_for_table;
@@ -52,11 +54,12 @@ impl<'a> AllSeries<'a> {
         let mut drafts = Vec::new();
         let mut names = self.table_names();
         let mut drafted = BTreeSet::new();
+        let index = self.draft_index();
         for group in groups.iter().filter(|group| group.table.is_none() && !group.follows_other_job()) {
             let has_files =
                 group.members.iter().any(|member| member.file.record().is_none_or(|record| !record.is_deleted));
             if has_files && drafted.insert(group.series_name()) {
-                drafts.push(self.draft(group, &mut names));
+                drafts.push(self.draft(group, &index, &mut names));
             }
         }
         drafts
@@ -78,9 +81,10 @@ impl<'a> AllSeries<'a> {
                 advised.push(series);
             }
         }
+        let index = LazyCell::new(|| self.draft_index());
         for series in advised.into_iter().take(MAX_ADVISED) {
             let Some((group, _)) = self.groups.iter().find(|(group, _)| group.name == series.name) else { continue };
-            let draft = self.draft(group, &mut names);
+            let draft = self.draft(group, &index, &mut names);
             if draft.table.as_ref().is_some_and(|table| !self.is_late_by_both(series, table)) {
                 series.draft = Some(draft);
             }
@@ -112,17 +116,17 @@ impl<'a> AllSeries<'a> {
         self.options.grouping.tables.iter().map(|table| table.name.clone()).collect()
     }
 
-    fn draft(&self, group: &Group<'a>, names: &mut BTreeSet<String>) -> Draft {
+    fn draft_index(&self) -> DraftIndex<'_, 'a> {
+        DraftIndex::new(self.groups.iter().map(|(group, _)| group))
+    }
+
+    fn draft(&self, group: &Group<'a>, index: &DraftIndex<'_, 'a>, names: &mut BTreeSet<String>) -> Draft {
         // The jobs of a series have the same file names, so they share a table.
-        let (own, others): (Vec<_>, Vec<_>) =
-            self.groups.iter().map(|(other, _)| other).partition(|other| other.series_name() == group.series_name());
-        let files_of = |groups: Vec<&Group<'a>>| -> Vec<BackupFile<'a>> {
-            groups.iter().flat_map(|group| &group.members).map(|member| member.file.describe()).collect()
-        };
-        let placed = self.placed(files_of(own));
+        let placed = self.placed(index.files_of(group.series_name()));
+        let rivals = |pattern: &FilePattern| index.rivals(group.series_name(), placed.directory, pattern);
         let rules = self.options.grouping.rules.iter().filter(|rule| rule.name() == group.name);
         let stated: Vec<FilePattern> = rules.map(|rule| rule.pattern().clone()).collect();
-        let patterns = if stated.is_empty() { self.patterns(&placed, &files_of(others)) } else { Some(stated) };
+        let patterns = if stated.is_empty() { self.patterns(&placed, &rivals) } else { Some(stated) };
         let Some(files) = patterns else {
             let name = escaped_short(group.name.as_bytes());
             return Draft {
@@ -132,7 +136,7 @@ impl<'a> AllSeries<'a> {
         };
 
         let mut table = SeriesTable {
-            name: self.unused_name(group, placed.directory, names),
+            name: unused_name(group, index.namesake(group.series_name()), placed.directory, names),
             directory: absolute_spellings(placed.directory).into_iter().next(),
             files,
             is_ignored: self.why_left_out(group).is_some(),
@@ -173,19 +177,22 @@ impl<'a> AllSeries<'a> {
         Placed { directory, files: relative_to(directory, &files) }
     }
 
-    /// Returns the most general patterns that match the `own` files, and none of the `others`.
-    fn patterns(&self, own: &Placed<'_>, others: &[BackupFile<'_>]) -> Option<Vec<FilePattern>> {
+    /// Returns the most general patterns that match the `own` files, and none of the `rivals` of each pattern.
+    fn patterns(
+        &self,
+        own: &Placed<'_>,
+        rivals: &dyn Fn(&FilePattern) -> Vec<BackupFile<'a>>,
+    ) -> Option<Vec<FilePattern>> {
         let directory_name = base_name_str(absolute_spellings(own.directory).first()?).to_owned();
         if own.files.iter().all(|file| file.path.is_empty()) {
             // The directory itself is the backup.
             return Some(vec![literal_pattern(&directory_name).parse().ok()?]);
         }
-        let rivals = relative_to(own.directory, others);
-        let rivals: Vec<String> =
-            rivals.iter().map(|file| format!("{directory_name}/{}", intended_path(file.path))).collect();
-        let is_exclusive = |patterns: &Vec<FilePattern>| {
-            !rivals.iter().any(|path| patterns.iter().any(|pattern| pattern.matches(path)))
+        let matches_rival = |pattern: &FilePattern| {
+            let rivals = relative_to(own.directory, &rivals(pattern));
+            rivals.iter().any(|file| pattern.matches(&format!("{directory_name}/{}", intended_path(file.path))))
         };
+        let is_exclusive = |patterns: &Vec<FilePattern>| !patterns.iter().any(matches_rival);
 
         // The name of the directory excludes the files in its subdirectories.
         let anchored =
@@ -220,7 +227,8 @@ impl<'a> AllSeries<'a> {
             return Some("No archive looks like a full backup. If all are, set full = \"*\".".to_owned());
         }
 
-        let patterns = self.patterns(&Placed { directory, files: relative_to(directory, &full) }, &increments);
+        let patterns =
+            self.patterns(&Placed { directory, files: relative_to(directory, &full) }, &|_| increments.clone());
         // A pattern with a number of its own would miss the next full backup.
         let has_own_number = |pattern: &FilePattern| {
             numbers_in(pattern).any(|number| table.files.iter().flat_map(numbers_in).all(|known| known != number))
@@ -242,30 +250,29 @@ impl<'a> AllSeries<'a> {
             None => None,
         }
     }
+}
 
-    fn unused_name(&self, group: &Group<'_>, directory: &str, names: &mut BTreeSet<String>) -> String {
-        let short = short_name(group.series_name());
-        let mut namesakes = self
-            .groups
-            .iter()
-            .filter(|(other, _)| short_name(&other.name) == short && other.series_name() != group.series_name());
-        let is_elsewhere =
-            |other: &Group<'_>| parent_path_str(other.newest_path()) != parent_path_str(group.newest_path());
-        let name = match namesakes.next() {
-            None => short.to_owned(),
-            Some((other, _)) if is_elsewhere(other) => format!("{} {short}", base_name_str(directory)),
-            Some(_) => base_name_str(group.series_name()).to_owned(),
-        };
-        let mut words: Vec<&str> = name
-            .split(|letter: char| !letter.is_alphanumeric() && letter != '_')
-            .filter(|word| !word.is_empty())
-            .collect();
-        words.dedup();
-        let stem = if words.is_empty() { "backup".to_owned() } else { words.join("-") };
+/// Names the table of `group`. A `namesake` is another series with the same short name.
+fn unused_name(
+    group: &Group<'_>,
+    namesake: Option<&Group<'_>>,
+    directory: &str,
+    names: &mut BTreeSet<String>,
+) -> String {
+    let short = short_name(group.series_name());
+    let is_elsewhere = |other: &Group<'_>| parent_path_str(other.newest_path()) != parent_path_str(group.newest_path());
+    let name = match namesake {
+        None => short.to_owned(),
+        Some(other) if is_elsewhere(other) => format!("{} {short}", base_name_str(directory)),
+        Some(_) => base_name_str(group.series_name()).to_owned(),
+    };
+    let mut words: Vec<&str> =
+        name.split(|letter: char| !letter.is_alphanumeric() && letter != '_').filter(|word| !word.is_empty()).collect();
+    words.dedup();
+    let stem = if words.is_empty() { "backup".to_owned() } else { words.join("-") };
 
-        let numbered = (2..).map(|number| format!("{stem}-{number}"));
-        std::iter::once(stem.clone()).chain(numbered).find(|name| names.insert(name.clone())).unwrap_or_default()
-    }
+    let numbered = (2..).map(|number| format!("{stem}-{number}"));
+    std::iter::once(stem.clone()).chain(numbered).find(|name| names.insert(name.clone())).unwrap_or_default()
 }
 
 fn numbers_in(pattern: &FilePattern) -> impl Iterator<Item = &str> {

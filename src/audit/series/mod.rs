@@ -18,6 +18,7 @@ mod contents;
 mod copies;
 mod differentials;
 mod dispensable;
+mod draft_index;
 mod drafts;
 mod expected;
 mod failed_files;

@@ -41,9 +41,22 @@ impl Series {
     }
 
     /// Says which backups come after the last point. Without a point, all stay.
-    pub(crate) fn cutoff(&self) -> Cutoff {
-        let count = self.ready.last().map_or(self.backups.len(), |last| last + 1);
-        let paths = |backups: &[Backup]| backups.iter().map(|backup| backup.path.clone()).collect();
-        Cutoff { kept: paths(&self.backups[..count]), later: paths(&self.backups[count..]) }
+    pub(crate) fn cutoff(&self, before: Timestamp) -> Cutoff {
+        let (kept, later) = self.backups.split_at(self.ready.last().map_or(self.backups.len(), |last| last + 1));
+        let mut cutoff = Cutoff { kept: kept.iter().map(|backup| backup.path.clone()).collect(), ..Cutoff::default() };
+        for backup in later {
+            backup.add_to_later(&mut cutoff, before);
+        }
+        cutoff
+    }
+}
+
+impl Backup {
+    /// Records that this backup follows the last point before the time `before`.
+    pub(crate) fn add_to_later(&self, cutoff: &mut Cutoff, before: Timestamp) {
+        cutoff.later.push(self.path.clone());
+        if !self.is_deleted && !self.is_copy && self.is_before(Some(before)) {
+            cutoff.passed_over.push(self.name());
+        }
     }
 }

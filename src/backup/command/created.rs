@@ -22,7 +22,9 @@ use veritar_core::escaped_path;
 use veritar_io::platform;
 
 use super::file_clock;
-use super::mounts::{self, Mount};
+use veritar_io::{MOUNT_TABLE, Mount};
+
+use super::mounts;
 
 /// These flags open a directory entry of any type without reading it and without following a symbolic link.
 const OPEN_ENTRY: OFlags = platform::OPEN_HANDLE;
@@ -71,7 +73,7 @@ impl AbsentPath {
         let resolved: PathBuf = existing.components().chain(missing.components()).collect();
 
         let start = file_clock::boundary(&existing);
-        let mounts = mounts::around(&resolved).map_err(Doubt::io(Path::new("/proc/self/mountinfo")))?;
+        let mounts = mounts::around(&resolved).map_err(Doubt::io(Path::new(MOUNT_TABLE)))?;
 
         match resolved.symlink_metadata() {
             Err(error) if error.kind() == io::ErrorKind::NotFound => {}
@@ -98,7 +100,7 @@ impl AbsentPath {
         // descriptor still refers to the directory that was checked.
         let parent = rustix::fs::openat(CWD, &parent_path, OPEN_ENTRY | OFlags::DIRECTORY, Mode::empty());
         let parent = File::from(parent.map_err(Doubt::io(&parent_path))?);
-        let mounts = mounts::around(&path).map_err(Doubt::io(Path::new("/proc/self/mountinfo")))?;
+        let mounts = mounts::around(&path).map_err(Doubt::io(Path::new(MOUNT_TABLE)))?;
         if let Some(mount) = mounts.symmetric_difference(&self.mounts).next() {
             return Err(Doubt::Mount(mount.mount_point.clone()));
         }

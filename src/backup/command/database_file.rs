@@ -59,7 +59,7 @@ pub(super) fn copy(path: &Path, context: &BackupContext, out: &mut dyn Write) ->
 }
 
 fn open_parent(path: &Path) -> io::Result<(File, CString)> {
-    let parent = path.parent().filter(|parent| !parent.as_os_str().is_empty()).unwrap_or(Path::new("."));
+    let parent = veritar_io::directory_of(path);
     let parent = File::from(rustix::fs::open(parent.join("."), platform::OPEN_HANDLE, rustix::fs::Mode::empty())?);
     Ok((parent, CString::new(path.file_name().unwrap_or_default().as_bytes())?))
 }

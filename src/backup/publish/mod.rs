@@ -51,7 +51,6 @@ pub use holds::held_archives;
 pub use job_policy::JobSelection;
 pub use keep::{KeepReason, Retention};
 pub use mount::check_mounted;
-pub(crate) use mount::decode_mount_path;
 pub(crate) use path_record::{PathRecord, RecordedPath};
 pub use receipts::StoredReceipts;
 pub(crate) use receipts::{ArchiveState, FoundReceipt, Survey, survey};

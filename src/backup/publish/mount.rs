@@ -1,18 +1,14 @@
 //! Checks that the disk for the archives is mounted. Without the mount, `/mnt/backups` is an ordinary directory, and
 //! the archives would fill the root file system.
 
-use std::ffi::OsString;
 use std::fs;
-use std::os::unix::ffi::OsStringExt as _;
 use std::path::{Path, PathBuf};
 
 use veritar_core::escaped_path;
 use veritar_io::store::Dir;
+use veritar_io::{MOUNT_TABLE, Mount, decode_mount_path};
 
 use super::PublishError;
-
-/// The mounts that this process sees.
-const MOUNTS: &str = "/proc/self/mountinfo";
 
 /// Checks that every mount point at or above `directory` that `fstab` lists is mounted. If `required` is given, it must
 /// also be mounted and must contain the directory.
@@ -38,7 +34,7 @@ pub fn check_mounted(directory: &Path, fstab: &Path, required: Option<&Path>) ->
         return Ok(());
     }
 
-    let actual_mount_point = mount_point_of(&directory).map_err(PublishError::io("read", MOUNTS.into()))?;
+    let actual_mount_point = mount_point_of(&directory).map_err(PublishError::io("read", MOUNT_TABLE.into()))?;
     for (mount_point, reason) in expected {
         let real = real_path(&mount_point);
         let problem = if !directory.starts_with(&real) {
@@ -59,7 +55,8 @@ fn fstab_mount_points(fstab: &Path) -> Vec<PathBuf> {
     let content = fs::read(fstab).unwrap_or_default();
     let mut mount_points = Vec::new();
     for line in content.split(|byte| *byte == b'\n') {
-        if let [source, mount_point, ..] = fields(line)[..]
+        let mut fields = line.split(u8::is_ascii_whitespace).filter(|field| !field.is_empty());
+        if let (Some(source), Some(mount_point)) = (fields.next(), fields.next())
             && !source.starts_with(b"#")
         {
             mount_points.push(decode_mount_path(mount_point));
@@ -71,47 +68,10 @@ fn fstab_mount_points(fstab: &Path) -> Vec<PathBuf> {
 /// Returns the mount point of the file system that `directory` is on. Mounts of type autofs are ignored, because they
 /// are only placeholders.
 fn mount_point_of(directory: &Path) -> std::io::Result<PathBuf> {
-    let mounts = fs::read(MOUNTS)?;
-    let mount_points = mounts.split(|byte| *byte == b'\n').filter_map(parse_mount_point);
+    let mounts = Mount::all()?.into_iter().filter(|mount| mount.file_system != "autofs");
+    let mount_points = mounts.map(|mount| mount.mount_point);
     let above = mount_points.filter(|mount_point| directory.starts_with(mount_point));
     Ok(above.max_by_key(|mount_point| mount_point.components().count()).unwrap_or_default())
-}
-
-/// Parses a line of the form `ID PARENT DEVICE ROOT MOUNT_POINT … - TYPE …`. Returns `None` for an autofs mount.
-fn parse_mount_point(line: &[u8]) -> Option<PathBuf> {
-    const MOUNT_POINT_INDEX: usize = 4;
-
-    let fields = fields(line);
-    let separator_index = fields.iter().position(|field| *field == b"-")?;
-    let file_system_type = *fields.get(separator_index + 1)?;
-    if file_system_type == b"autofs" {
-        return None;
-    }
-    Some(decode_mount_path(fields.get(MOUNT_POINT_INDEX)?))
-}
-
-fn fields(line: &[u8]) -> Vec<&[u8]> {
-    line.split(u8::is_ascii_whitespace).filter(|field| !field.is_empty()).collect()
-}
-
-/// Decodes a path from fstab or mountinfo, where spaces and some other characters are written as octal escapes such as
-/// `\040`.
-pub(crate) fn decode_mount_path(mut field: &[u8]) -> PathBuf {
-    let mut bytes = Vec::new();
-    while let Some((first, rest)) = field.split_first() {
-        if *first == b'\\'
-            && let Some((digits, after_escape)) = rest.split_first_chunk::<3>()
-            && let Ok(digits) = std::str::from_utf8(digits)
-            && let Ok(byte) = u8::from_str_radix(digits, 8)
-        {
-            bytes.push(byte);
-            field = after_escape;
-        } else {
-            bytes.push(*first);
-            field = rest;
-        }
-    }
-    OsString::from_vec(bytes).into()
 }
 
 fn real_path(path: &Path) -> PathBuf {

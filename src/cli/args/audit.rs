@@ -227,7 +227,6 @@ pub(crate) struct BeforeArgs {
     pub(crate) time: Option<Timestamp>,
 }
 
-
 #[derive(Debug, ClapArgs)]
 pub(crate) struct LevelArgs {
     /// Treat archives with only new files as increments

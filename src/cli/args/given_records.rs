@@ -1,13 +1,19 @@
 //! Reads the expected digests that the options `--digest`, `--checksums` and `--listing` provide.
 
+use std::fs::File;
 use std::path::PathBuf;
 
 use veritar_core::{escaped_message, escaped_path};
-use veritar_io::{ArchivePath, open_file, read_up_to, whole_content};
+use veritar_io::ArchivePath;
 use veritar_verify::{ChecksumList, ChecksumScope, ExpectedMembers, ListingError, Record, paths_in_checksum_lists};
 
-use super::options;
 use crate::cli::terminal::exit::CliError;
+
+/// The largest file of checksums, which has about three million lines.
+pub(crate) const CHECKSUMS_BYTES: u64 = 256 << 20;
+
+/// The largest listing, which has about ten million members.
+const LISTING_BYTES: u64 = 4 << 30;
 
 /// The values of `--digest` and `--checksums`. The files are read once for all archives, because they may be pipes.
 #[derive(Default)]
@@ -22,23 +28,24 @@ impl GivenRecords {
         let digest = digest.map(|digest| {
             Record::from_digest("--digest", digest).ok_or_else(|| {
                 CliError::Usage(format!(
-                    "--digest takes `sha256:` or `blake3:` followed by 64 hexadecimal digits, or `md5:` followed by 32, not {digest:?}"
+                    "--digest takes the 64 hexadecimal digits of a SHA-256, `blake3:` followed by 64, or `md5:` followed by 32, not {digest:?}"
                 ))
             })
         });
         let mut checksums = Vec::new();
         for file in files {
-            let unreadable =
-                |reason: &str| CliError::Usage(format!("failed to read checksums {}: {reason}", escaped_path(file)));
-            let text = read_up_to(file, options::REPORT_BYTES).map_err(|error| unreadable(&error.to_string()))?;
-            let name = file.to_string_lossy().into_owned();
-            let list = ChecksumList::parse(&text);
-            if let Some(reason) = Record::from_checksums(&name, &list, &[], ChecksumScope::Given).unreadable_reason() {
-                return Err(unreadable(reason));
-            }
-            checksums.push((name, list));
+            let list = File::open(file).and_then(|file| ChecksumList::read(file, CHECKSUMS_BYTES));
+            let list = list.map_err(|error| {
+                CliError::Usage(format!("failed to read checksums {}: {error}", escaped_path(file)))
+            })?;
+            checksums.push((file.to_string_lossy().into_owned(), list));
         }
         Ok(Self { digest: digest.transpose()?, checksums })
+    }
+
+    /// Returns each file of `--checksums` with its name.
+    pub(crate) fn lists(&self) -> &[(String, ChecksumList)] {
+        &self.checksums
     }
 
     /// Returns the digests that `archive` must match.
@@ -62,8 +69,8 @@ impl GivenRecords {
 pub(crate) fn listings(files: &[PathBuf]) -> Result<ExpectedMembers, CliError> {
     let mut expected = ExpectedMembers::default();
     for file in files {
-        let listing = open_file(file).and_then(|mut file| whole_content(&mut *file.source));
-        listing.map_err(ListingError::Input).and_then(|listing| expected.add_listing(&listing)).map_err(|error| {
+        let listing = File::open(file).map_err(ListingError::Input);
+        listing.and_then(|listing| expected.add_listing(listing, LISTING_BYTES)).map_err(|error| {
             CliError::Usage(format!(
                 "failed to read listing {}: {}",
                 escaped_path(file),

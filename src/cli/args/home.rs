@@ -58,7 +58,8 @@ enum PathValue {
 
 impl PathValue {
     fn of(option: &Arg) -> Option<Self> {
-        let has_path_hint = matches!(option.get_value_hint(), ValueHint::AnyPath | ValueHint::FilePath | ValueHint::DirPath);
+        let has_path_hint =
+            matches!(option.get_value_hint(), ValueHint::AnyPath | ValueHint::FilePath | ValueHint::DirPath);
         match option.get_value_names()?.first()?.as_str() {
             "FORMAT=PATH" => Some(Self::AfterEqualsSign),
             "PATTERN" if option.get_long() == Some("exclude") => Some(Self::Pattern),

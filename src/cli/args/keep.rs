@@ -74,8 +74,8 @@ impl KeepArgs {
 /// Parses the value of `--keep-within`, and rounds it up to whole seconds. A number without a unit means days.
 fn within_seconds(text: &str) -> Result<u32, String> {
     let duration = parse_duration(text, DurationKind::Retention).map_err(|error| error.to_string())?;
-match whole_seconds(duration) {
-    Some(seconds) if seconds <= MAX_WITHIN_DAYS * DAY_SECONDS => Ok(seconds),
+    match whole_seconds(duration) {
+        Some(seconds) if seconds <= MAX_WITHIN_DAYS * DAY_SECONDS => Ok(seconds),
         _ => Err(format!("the duration must not exceed {MAX_WITHIN_DAYS} days")),
     }
 }

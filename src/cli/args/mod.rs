@@ -32,11 +32,11 @@ use clap::{Args as ClapArgs, ValueEnum};
 use veritar_core::{Opening, PrintedCommand};
 use veritar_history::{AcceptedLoss, GroupRule, Grouping, ItemChoices, SeriesTable, SeriesTables};
 use veritar_io::ArchivePath;
+use veritar_report::JsonLayout;
 use veritar_verify::SeverityOverrides;
 
 use crate::cli::terminal::exit::CliError;
 
-use super::terminal::json_layout::JsonLayout;
 use super::terminal::output::When;
 use values::{CharsetChoice, charset};
 

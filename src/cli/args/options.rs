@@ -116,7 +116,8 @@ pub(crate) fn limits(typed: &[String]) -> Result<Limits, CliError> {
         let (name, value) = setting
             .split_once('=')
             .ok_or_else(|| CliError::Usage(format!("--limit takes NAME=VALUE, not {setting:?}")))?;
-        let value = parse_size(value).map_err(|error| CliError::Usage(format!("--limit {name} cannot be {value:?}: {error}")))?;
+        let value = parse_size(value)
+            .map_err(|error| CliError::Usage(format!("--limit {name} cannot be {value:?}: {error}")))?;
         limits.set(name, value).map_err(|unknown| CliError::Usage(unknown.to_string()))?;
     }
     Ok(limits)

@@ -5,7 +5,7 @@
 //! archive needs the passphrase, and at most once. Prompts are also delayed until then.
 
 use std::fs::File;
-use std::io::{self, IsTerminal as _, Read as _};
+use std::io::{self, IsTerminal as _};
 use std::path::{Path, PathBuf};
 use std::process::{Command, Stdio};
 
@@ -18,6 +18,7 @@ use veritar_core::{
 use veritar_envelope::{has_age_identity, has_secret_key};
 use veritar_history::document::SecretOptions;
 use veritar_io::process::SpawnLogged as _;
+use veritar_io::read_whole;
 use veritar_probe::UnlockKey;
 use zeroize::Zeroizing;
 
@@ -78,8 +79,9 @@ impl Passphrase {
     /// Describes the invisible bytes that gpg would treat as a part of the passphrase, if there are any.
     fn invisible_part(&self) -> Option<&'static str> {
         match self.line.reveal() {
+            line if line.contains(&0) && !self.visible.reveal().contains(&0) => Some("the encoding UTF-16"),
+            line if line.contains(&0) => Some("zero bytes, as in UTF-16"),
             line if line == self.visible.reveal() => None,
-            line if line.contains(&0) => Some("the encoding UTF-16"),
             line if line.ends_with(b"\r") => Some("a Windows line end (CR LF)"),
             _ => Some("a byte order mark"),
         }
@@ -446,13 +448,7 @@ fn read(path: &Path) -> io::Result<Vec<u8>> {
 }
 
 fn read_all(source: impl io::Read) -> io::Result<Vec<u8>> {
-    // A buffer that grows leaves copies of the secret in memory, so this one starts large enough for any usual secret.
-    let mut bytes = Zeroizing::new(Vec::with_capacity(64 << 10));
-    source.take(MAX_BYTES + 1).read_to_end(&mut bytes)?;
-    if bytes.len() as u64 > MAX_BYTES {
-        return Err(io::Error::other("larger than 1 MiB, so it is not a secret"));
-    }
-    Ok(std::mem::take(&mut *bytes))
+    read_whole(source, MAX_BYTES).map(|mut bytes| std::mem::take(&mut *bytes))
 }
 
 /// Returns the first line without its line ending, or `None` if it is empty.

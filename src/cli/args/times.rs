@@ -105,7 +105,9 @@ pub(crate) fn start(typed: &str) -> Result<Timestamp, String> {
 /// Parses the value of `--at`. It differs from [`start`] in that a date begins at midnight in UTC.
 pub(crate) fn restore_time(typed: &str) -> Result<Timestamp, String> {
     let range = match TypedTime::parse(typed)? {
-        TypedTime::Age(_) => return Err(format!("this could be in the past or the future; write '{typed} ago', or a date")),
+        TypedTime::Age(_) => {
+            return Err(format!("this could be in the past or the future; write '{typed} ago', or a date"));
+        }
         day @ TypedTime::Day(_) => day.range(&TimeZone::UTC),
         time => time.range(&local_zone()),
     };

@@ -14,7 +14,7 @@ use crate::cli::terminal::output;
 pub(crate) fn hashes(names: &str) -> Result<HashAlgorithms, CliError> {
     let mut hashes = HashAlgorithms::NONE;
     for name in algorithm_names(names) {
-    match name.as_str() {
+        match name.as_str() {
             "sha256" => hashes.sha256 = true,
             "blake3" => hashes.blake3 = true,
             "none" if names.eq_ignore_ascii_case("none") => {}
@@ -31,8 +31,8 @@ pub(crate) fn hashes(names: &str) -> Result<HashAlgorithms, CliError> {
 /// Parses the digests for `list`, which also supports MD5 and SHA-1.
 pub(crate) fn listed_hashes(names: &str) -> Result<(HashAlgorithms, LegacyAlgorithms), CliError> {
     let has = |name| algorithm_names(names).any(|typed| typed == name);
-let is_known = |name: String| ["sha256", "blake3", "md5", "sha1"].contains(&&*name);
-if !names.eq_ignore_ascii_case("none") && !algorithm_names(names).all(is_known) {
+    let is_known = |name: String| ["sha256", "blake3", "md5", "sha1"].contains(&&*name);
+    if !names.eq_ignore_ascii_case("none") && !algorithm_names(names).all(is_known) {
         return Err(CliError::Usage(format!(
             "--hash and --archive-hash take `none` or a comma-separated list of sha256, blake3, md5 and sha1, not {names:?}"
         )));
@@ -61,14 +61,18 @@ pub(crate) enum CharsetChoice {
 pub(crate) fn charset(name: &str) -> Result<CharsetChoice, &'static str> {
     let known = "use auto, or a name such as latin1, iso-8859-2, windows-1251, koi8-r, cp437, cp850, cp866, macintosh, shift_jis, \
                  euc-jp, euc-kr, gbk or big5";
-    if name.eq_ignore_ascii_case("auto") { Ok(CharsetChoice::Guess) } else { Charset::named(name).map(CharsetChoice::Named).ok_or(known) }
+    if name.eq_ignore_ascii_case("auto") {
+        Ok(CharsetChoice::Guess)
+    } else {
+        Charset::named(name).map(CharsetChoice::Named).ok_or(known)
+    }
 }
 
 /// Parses a duration. A number without a unit means days. It causes a warning, because the user may have meant seconds,
 /// which other options take.
 pub(crate) fn duration(text: &str) -> Result<Duration, String> {
     let duration = parse_duration(text, DurationKind::Age).map_err(|error| error.to_string())?;
-if text.parse::<f64>().is_ok() {
+    if text.parse::<f64>().is_ok() {
         output::print_warning(&format!("{text} without a unit means {text} days; write {text}d, or {text}h for hours"));
     }
     Ok(duration)
@@ -93,7 +97,7 @@ pub(crate) fn whole_seconds(duration: Duration) -> Option<u32> {
 /// Parses the amount of PAR2 recovery data. `none` allows the command line to override a configuration file.
 pub(crate) fn redundancy(text: &str) -> Result<Option<Percent>, String> {
     match text.to_ascii_lowercase().as_str() {
-    "none" | "0" | "0%" => Ok(None),
+        "none" | "0" | "0%" => Ok(None),
         _ => text.parse().map(Some).map_err(|()| "use a whole percentage from 1% to 100%, or none".to_owned()),
     }
 }

@@ -114,8 +114,8 @@ pub(crate) fn run(args: &ShowArgs) -> Result<Exit, CliError> {
         };
         written.and_then(|()| out.flush())
     } else {
-        let mut out = output::json(args.format.json_layout());
-        write_overview_document(&mut out, &shown).and_then(|()| out.flush())
+        let mut out = output::buffered();
+        write_overview_document(&mut out, &shown, args.format.json_layout()).and_then(|()| out.flush())
     };
     written.map_err(|error| CliError::output(&error))?;
     stored.report(found.paths.len());

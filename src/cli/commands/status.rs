@@ -1,20 +1,18 @@
 //! `veritar status`: shows when each backup last succeeded, for users and for monitoring systems.
 
-use std::io::Write;
 use std::time::Duration;
 
 use clap::builder::{OsStringValueParser, TypedValueParser as _};
 use clap::{Args as ClapArgs, ValueEnum, ValueHint};
 use veritar_backup::{Expectations, Status, Target, write_status, write_status_metrics};
 use veritar_history::AcceptedLoss;
-use veritar_report::{TextOutput, TextWriter, write_json_pretty};
+use veritar_report::{JsonLayout, TextOutput, TextWriter};
 
 use crate::cli::args::inputs::Inputs;
 use crate::cli::args::selection::{SelectionArgs, unknown_series};
 use crate::cli::args::{TableArgs, options, values};
 use crate::cli::reports::report_file::ReportFile;
 use crate::cli::terminal::exit::{CliError, Exit};
-use crate::cli::terminal::json_layout::{JsonLayout, JsonOutput};
 use crate::cli::terminal::output;
 
 const EXAMPLES: &str = "Examples:
@@ -164,13 +162,7 @@ fn write(out: &mut dyn TextWriter, format: StatusFormat, status: &Status, run: O
     match format {
         StatusFormat::Text => write_status(out, status),
         StatusFormat::Prometheus => write_status_metrics(out, status, run),
-        StatusFormat::Json => write_json(&mut JsonOutput::new(out, JsonLayout::Indented), status),
-        StatusFormat::Jsonl => write_json(&mut JsonOutput::new(out, JsonLayout::OneLine), status),
+        StatusFormat::Json => JsonLayout::Indented.write(out, status).and_then(|()| out.flush()),
+        StatusFormat::Jsonl => JsonLayout::OneLine.write(out, status).and_then(|()| out.flush()),
     }
-}
-
-fn write_json(out: &mut dyn Write, status: &Status) -> std::io::Result<()> {
-    write_json_pretty(out, status)?;
-    out.write_all(b"\n")?;
-    out.flush()
 }

@@ -9,7 +9,9 @@ use std::os::unix::fs::{MetadataExt as _, OpenOptionsExt as _, fchown};
 use std::path::{Path, PathBuf};
 
 use clap::Args as ClapArgs;
+use tempfile::NamedTempFile;
 use veritar_core::{Secret, escaped_path};
+use veritar_io::{OnExisting, directory_of, publish_file, sync_name};
 use veritar_probe::{UnlockError, UnlockKey, unlock_key_file};
 
 use crate::cli::args::secrets;
@@ -129,40 +131,32 @@ fn replace(path: &Path, old: &File, old_content: &Secret, unlocked: &Secret) -> 
         CliError::InputOutput(format!("failed to {action} {}: {error}; the key file is unchanged", escaped_path(path)))
     };
 
-    write_synced(&temporary, old, unlocked).map_err(|error| {
-        let _ = fs::remove_file(&temporary);
-        failed("write", &temporary, &error)
-    })?;
-    let replaced = link_locked_copy(path, &kept, old_content)
-        .map_err(|error| failed("keep the locked file as", &kept, &error))
-        .and_then(|()| fs::rename(&temporary, path).map_err(|error| failed("replace", path, &error)));
-    if replaced.is_err() {
-        let _ = fs::remove_file(&temporary);
-    }
-    replaced?;
+    let new = write_key(&temporary, old, unlocked).map_err(|error| failed("write", &temporary, &error))?;
+    link_locked_copy(path, &kept, old_content).map_err(|error| failed("keep the locked file as", &kept, &error))?;
+    publish_file(new, path, OnExisting::Replace).map_err(|error| failed("replace", path, &error))?;
 
-    let directory = path.parent().filter(|parent| !parent.as_os_str().is_empty()).unwrap_or(Path::new("."));
-    File::open(directory).and_then(|directory| directory.sync_all()).map_err(|error| {
-        let directory = escaped_path(directory);
+    sync_name(path).map_err(|error| {
+        let directory = escaped_path(directory_of(path));
         CliError::InputOutput(format!("the key file is unlocked, but failed to sync {directory}: {error}; run `sync`"))
     })?;
     Ok(kept)
 }
 
 /// Writes a new file with the owner of `old`, and with the mode that the engine gives to key files.
-fn write_synced(path: &Path, old: &File, content: &Secret) -> io::Result<()> {
-    // A killed run may have left this file behind.
+fn write_key(path: &Path, old: &File, content: &Secret) -> io::Result<NamedTempFile> {
+    // The name is fixed, so that the next run removes a key that a killed one has left behind.
     match fs::remove_file(path) {
         Err(error) if error.kind() != io::ErrorKind::NotFound => return Err(error),
         _ => {}
     }
-    let mut file = OpenOptions::new().write(true).create_new(true).mode(0o600).open(path)?;
-    let (owner, current) = (old.metadata()?, file.metadata()?);
+    let name = path.file_name().unwrap_or_default();
+    let mut file = tempfile::Builder::new().prefix(name).rand_bytes(0).tempfile_in(directory_of(path))?;
+    let (owner, current) = (old.metadata()?, file.as_file().metadata()?);
     if (owner.uid(), owner.gid()) != (current.uid(), current.gid()) {
         fchown(&file, Some(owner.uid()), Some(owner.gid()))?;
     }
     file.write_all(content.reveal())?;
-    file.sync_all()
+    Ok(file)
 }
 
 /// Creates the hard link `kept` to the file at `path`. An identical file from a killed run is accepted.

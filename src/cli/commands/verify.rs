@@ -223,6 +223,17 @@ fn add_empty_directories(log: &mut RunLog<'_>, found: &mut FoundArchives) {
     }
 }
 
+/// An archive that does not exist must not be counted as passing, so a mere warning about it is only printed.
+fn add_absent_archive(log: &mut RunLog<'_>, outcome: Outcome) {
+    if outcome.verdict != Verdict::Pass {
+        return log.add(ArchiveReport::Outcome(Box::new(outcome)), None);
+    }
+    for finding in outcome.findings.iter().filter(|finding| finding.severity == Severity::Warning) {
+        let text = format!("{}: {} [{}]", outcome.source, finding.message, finding.code.id);
+        output::print_warning(&veritar_core::escaped_message(&text));
+    }
+}
+
 /// Runs the command. `typed` is the command line, beginning with the name of the program.
 pub(crate) fn run(args: &Verify, typed: &[OsString], given: &TypedOptions) -> Result<Exit, CliError> {
     options::check_archives(&args.archives)?;
@@ -303,6 +314,9 @@ pub(crate) fn run(args: &Verify, typed: &[OsString], given: &TypedOptions) -> Re
     let older = OlderArchives::new(&archives, &grouping);
     let batch = Batch { inside, survey, stated, ..Batch::new(options.clone(), secrets) };
     batch.checksums.search_up_to(&args.archives);
+    for (path, finding) in batch.checksums.absent_archives(&args.archives, &archives, records.lists()) {
+        add_absent_archive(&mut log, Outcome::of_absent(path.name(), finding, &options));
+    }
     let baseline = args.previous.as_deref().zip(previous).map(|(path, previous)| baseline_of(path, previous, &batch));
     match baseline {
         None if compares_sizes => given.warn_of_no_effect(&["watch-item"], "without --previous"),

@@ -3,14 +3,15 @@
 use std::io::{self, BufRead, BufReader, Cursor, Read};
 use std::ops::ControlFlow;
 
-use veritar_core::{ArchiveCondition, Entry, KnownSecrets, Limits, TextReader, decode_text, escaped, to_usize};
+use veritar_core::{ArchiveCondition, Entry, KnownSecrets, Limits, decode_text, escaped, text_reader, to_usize};
 use veritar_envelope::{LayerOptions, Unwrapped, open_layers};
-use veritar_io::{ArchivePath, MemorySource};
+use veritar_io::{ArchivePath, MemorySource, read_whole};
 use veritar_report::is_json_listing;
 use veritar_verify::{
     Archive, Digests, Error, ListedArchive, ListedOrigin, ListingError, ReadOptions, has_archive_suffix, is_jsonl,
     is_other_listing, is_reformatted_listing, read_jsonl, read_jsonl_of_several,
 };
+use zeroize::Zeroizing;
 
 use crate::cli::terminal::exit::CliError;
 use crate::cli::terminal::output;
@@ -104,14 +105,12 @@ impl<'a> MemberSource<'a> {
     }
 
     pub(crate) fn into_listing(self) -> SavedListing {
-        SavedListing { name: self.path.name(), lines: Box::new(BufReader::new(TextReader::new(self.content))) }
+        SavedListing { name: self.path.name(), lines: Box::new(BufReader::new(text_reader(self.content))) }
     }
 
-    /// Returns the content, up to `max_bytes`.
-    pub(crate) fn into_bytes(self, max_bytes: u64) -> Result<Vec<u8>, CliError> {
-        let mut bytes = Vec::new();
-        self.content.take(max_bytes).read_to_end(&mut bytes).map_err(|error| input_error(self.path, error))?;
-        Ok(bytes)
+    /// Returns the content, which may have at most `max_bytes`.
+    pub(crate) fn into_bytes(self, max_bytes: u64) -> Result<Zeroizing<Vec<u8>>, CliError> {
+        read_whole(self.content, max_bytes).map_err(|error| input_error(self.path, error))
     }
 }
 

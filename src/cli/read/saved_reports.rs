@@ -4,15 +4,13 @@ use veritar_audit::add_finding;
 use veritar_core::{Finding, Location, Policy, code, escaped_short, hex};
 use veritar_history::document::ArchiveRecord;
 use veritar_history::reported_archives;
-use veritar_io::ArchivePath;
+use veritar_io::{ArchivePath, read_whole};
 use veritar_rule::{ARCHIVE_ONLY, RuleSelection, RuleSet};
 use veritar_verify::VerifyOptions;
 
+use crate::cli::args::options::REPORT_BYTES;
 use crate::cli::args::typed_options::TypedOptions;
 use crate::cli::terminal::exit::CliError;
-
-/// The maximum size of a JSON report that is read as input.
-const MAX_REPORT_BYTES: u64 = 256 << 20;
 
 /// The options that only matter while an archive is read.
 pub(crate) const READING_OPTIONS: [&str; 4] = ["skip-content", "inside", "hash", "archive-hash"];
@@ -25,7 +23,7 @@ pub(crate) fn read(
 ) -> Result<Vec<ArchiveRecord>, CliError> {
     let mut records = Vec::new();
     for path in reports {
-        let json = path.read_up_to(MAX_REPORT_BYTES).map_err(|error| error.to_string());
+        let json = path.reader().and_then(|report| read_whole(report, REPORT_BYTES)).map_err(|error| error.to_string());
         let archives = json.and_then(|json| reported_archives(&json));
         records.extend(archives.map_err(|reason| CliError::Usage(format!("{path}: {reason}")))?);
     }

@@ -2,15 +2,14 @@
 //!
 //! A report only replaces an earlier report or an empty file: `--report json=backup.tar` must not destroy the backup.
 
-use std::collections::hash_map::RandomState;
 use std::fs::{File, Metadata, OpenOptions, Permissions};
-use std::hash::BuildHasher as _;
 use std::io::{self, BufReader, BufWriter, Write};
 use std::os::unix::fs::{FileTypeExt as _, MetadataExt as _, PermissionsExt as _};
 use std::path::{Path, PathBuf};
 
 use clap::ValueEnum;
 use veritar_core::{escaped_path, without_url_secrets};
+use veritar_io::{OnExisting, partial_file, publish_file};
 use veritar_report::{TextWriter as _, is_report};
 use veritar_verify::resolved_path;
 
@@ -194,13 +193,6 @@ fn is_same_file(first: &Metadata, second: &Metadata) -> bool {
     (first.dev(), first.ino()) == (second.dev(), second.ino())
 }
 
-/// Whether [`publish`] may replace a file at its destination.
-#[derive(PartialEq, Eq)]
-enum OnExisting {
-    Replace,
-    Fail,
-}
-
 /// Writes the report to a temporary file in the same directory, and moves it to `path` atomically.
 fn publish(
     report: &mut LineFile,
@@ -208,33 +200,12 @@ fn publish(
     permissions: Option<Permissions>,
     on_existing: OnExisting,
 ) -> io::Result<()> {
-    // Each `RandomState` has its own random keys, so the hash serves as a random file name.
-    let partial = path.with_file_name(format!(".veritar-report-{:016x}", RandomState::new().hash_one(path)));
-    let mut file = OpenOptions::new().write(true).create_new(true).open(&partial)?;
-    let written = report.copy_to(&mut file).and_then(|()| {
-        if let Some(permissions) = permissions {
-            file.set_permissions(permissions)?;
-        }
-        match on_existing {
-            OnExisting::Replace => std::fs::rename(&partial, path),
-            OnExisting::Fail => link_without_replacing(&partial, path),
-        }
-    });
-    // After a rename, this file no longer exists.
-    let _ = std::fs::remove_file(&partial);
-    written
-}
-
-/// Gives the file `partial` the name `path`, and fails if that name is taken. This uses a hard link, because a rename
-/// would replace an existing file.
-fn link_without_replacing(partial: &Path, path: &Path) -> io::Result<()> {
-    let Err(error) = std::fs::hard_link(partial, path) else { return Ok(()) };
-    let is_name_taken = path.symlink_metadata().is_ok();
-    if is_name_taken {
-        return Err(error);
+    let mut file = partial_file(path, "report", 0o666)?;
+    report.copy_to(file.as_file_mut())?;
+    if let Some(permissions) = permissions {
+        file.as_file().set_permissions(permissions)?;
     }
-    // The link failed although the name is free, so the file system probably has no hard links.
-    std::fs::rename(partial, path)
+    publish_file(file, path, on_existing)
 }
 
 fn is_out_of_space(error: &io::Error) -> bool {

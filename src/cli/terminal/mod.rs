@@ -3,7 +3,6 @@
 pub(crate) mod closed_stdout;
 pub(crate) mod core_dumps;
 pub(crate) mod exit;
-pub(crate) mod json_layout;
 pub(crate) mod log;
 pub(crate) mod output;
 pub(crate) mod progress;

@@ -12,8 +12,8 @@ use veritar_report::{TextOutput, TextWriter};
 use veritar_rule::RuleErrors;
 
 use super::closed_stdout;
-use super::json_layout::{JsonLayout, JsonOutput};
 use super::shown_bar::without_bar;
+use veritar_report::JsonLayout;
 
 const ERROR: Style = AnsiColor::Red.on_default().bold();
 const WARNING: Style = AnsiColor::Yellow.on_default().bold();
@@ -79,9 +79,11 @@ pub(crate) fn buffered() -> BufWriter<Stdout<io::StdoutLock<'static>>> {
     BufWriter::with_capacity(64 << 10, Stdout(io::stdout().lock()))
 }
 
-/// Returns buffered standard output for a JSON document.
-pub(crate) fn json(layout: JsonLayout) -> impl Write {
-    JsonOutput::new(buffered(), layout)
+/// Prints a JSON document.
+pub(crate) fn print_json(document: &impl serde::Serialize, layout: JsonLayout) -> io::Result<()> {
+    let mut out = buffered();
+    layout.write(&mut out, document)?;
+    out.flush()
 }
 
 /// Returns unbuffered standard output for binary data.

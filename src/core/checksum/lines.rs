@@ -16,10 +16,8 @@
 //! Path      : C:\name
 //! ```
 
-use std::borrow::Cow;
-
 use crate::checksum::ChecksumAlgorithm;
-use crate::text::{bytes_from_hex, composed};
+use crate::text::bytes_from_hex;
 
 /// The result of parsing one line.
 #[derive(Debug, PartialEq, Eq)]
@@ -54,7 +52,7 @@ impl ListedFile {
 
 /// Reads a checksum file line by line.
 #[derive(Debug, Default)]
-pub struct ChecksumLines {
+pub(super) struct LineParser {
     /// The values that have been read so far for a file that is described on several lines.
     properties: Properties,
     /// Whether the current line is inside the signature block of an OpenPGP clear-signed file.
@@ -85,18 +83,9 @@ const HEADINGS: [&[u8]; 11] = [
     b"sha256",
 ];
 
-impl ChecksumLines {
-    /// Returns the byte that ends the lines of a decoded checksum file. `sha256sum -z` uses a zero byte.
-    pub fn line_end(text: &[u8]) -> u8 {
-        match text {
-            [.., last, 0] if !matches!(last, 0 | b'\n') => 0,
-            _ if text.contains(&b'\n') => b'\n',
-            _ => b'\r',
-        }
-    }
-
+impl LineParser {
     /// Parses a line, given without its line feed. An empty line completes a `Format-List` entry and returns its file.
-    pub fn line(&mut self, line: &[u8]) -> ChecksumLine {
+    pub(super) fn line(&mut self, line: &[u8]) -> ChecksumLine {
         let line = line.strip_suffix(b"\r").unwrap_or(line);
         if line.starts_with(b"-----") {
             self.is_signature = line.starts_with(b"-----BEGIN PGP SIGNATURE");
@@ -110,7 +99,8 @@ impl ChecksumLines {
             return result;
         }
 
-        if line.starts_with(b"#") || is_heading(line) {
+        // certutil ends its output with a line that reports its success.
+        if line.starts_with(b"#") || line.starts_with(b"CertUtil: -hashfile") || is_heading(line) {
             return ChecksumLine::Blank;
         }
         let file = parse_unix_line(line).or_else(|| parse_table_row(line)).or_else(|| parse_csv_row(line));
@@ -118,7 +108,7 @@ impl ChecksumLines {
     }
 
     /// Completes the current `Format-List` entry, if there is one. Call this after the last line.
-    pub fn finish(&mut self) -> ChecksumLine {
+    pub(super) fn finish(&mut self) -> ChecksumLine {
         let Properties { digits, algorithm, path } = std::mem::take(&mut self.properties);
         if digits.is_empty() {
             return ChecksumLine::Blank;
@@ -154,22 +144,6 @@ impl ChecksumLines {
         }
         Some(ChecksumLine::Blank)
     }
-}
-
-/// Converts a name that was written on Windows or macOS to its spelling on Unix. Backslashes become slashes, accents
-/// are composed, and trailing spaces and empty columns are removed.
-///
-/// File names on Unix can contain backslashes, so callers should try the name as written first.
-pub fn unix_name(name: &[u8]) -> Cow<'_, [u8]> {
-    let mut trimmed = name;
-    while let [rest @ .., b' ' | b'\t' | b',' | b';'] = trimmed {
-        trimmed = rest;
-    }
-    let name = composed(trimmed);
-    if !name.contains(&b'\\') {
-        return name;
-    }
-    Cow::Owned(name.iter().map(|byte| if *byte == b'\\' { b'/' } else { *byte }).collect())
 }
 
 /// Whether a line consists of column headings, or of the dashes that underline them.
@@ -404,7 +378,7 @@ mod tests {
 
     /// Returns the algorithm and name of each file in a checksum file, and the number of invalid lines.
     fn read(text: &str) -> (Vec<String>, usize) {
-        let (mut lines, mut files, mut invalid) = (ChecksumLines::default(), Vec::new(), 0);
+        let (mut lines, mut files, mut invalid) = (LineParser::default(), Vec::new(), 0);
         let read: Vec<ChecksumLine> = text.split('\n').map(|line| lines.line(line.as_bytes())).collect();
         for line in read.into_iter().chain([lines.finish()]) {
             match line {

@@ -2,6 +2,11 @@
 
 mod algorithm;
 mod lines;
+mod multiline;
+mod names;
+mod reader;
 
 pub use algorithm::ChecksumAlgorithm;
-pub use lines::{ChecksumLine, ChecksumLines, ListedFile, unix_name};
+pub use lines::{ChecksumLine, ListedFile};
+pub use names::{NameMapping, common_directory, resolve, spellings, unix_name};
+pub use reader::{ListLine, ListReader};

@@ -1,9 +1,10 @@
 //! Decodes file names and texts in legacy character sets, and guesses which character set an archive uses.
 
 use chardetng::{EncodingDetector, Iso2022JpDetection, Utf8Detection};
-use encoding_rs::{CoderResult, Decoder, Encoding, ISO_2022_JP, X_USER_DEFINED};
+use encoding_rs::{Decoder, Encoding, ISO_2022_JP, X_USER_DEFINED};
 
 use super::code_pages::CODE_PAGES;
+use super::decode::decode_pieces;
 use crate::Entry;
 
 /// After this many bytes of names, more input hardly changes the guess.
@@ -104,26 +105,12 @@ enum ContentTable {
 }
 
 impl ContentDecoder {
-    /// Returns the decoder for a text that begins with the byte order mark of UTF-8 or UTF-16.
-    pub fn for_byte_order_mark(head: &[u8]) -> Option<Self> {
-        let (encoding, _) = Encoding::for_bom(head)?;
-        Some(Self(ContentTable::Standard(Box::new(encoding.new_decoder_with_bom_removal()))))
-    }
-
     /// Decodes the next bytes, and passes their text to `receive` in pieces.
-    pub fn update(&mut self, mut bytes: &[u8], receive: &mut dyn FnMut(&[u8])) {
+    pub fn update(&mut self, bytes: &[u8], receive: &mut dyn FnMut(&[u8])) {
         const PIECE_BYTES: usize = 16 << 10;
 
         match &mut self.0 {
-            ContentTable::Standard(decoder) => loop {
-                let mut text = [0; PIECE_BYTES];
-                let (result, read, written, _) = decoder.decode_to_utf8(bytes, &mut text, false);
-                receive(text.get(..written).unwrap_or_default());
-                bytes = bytes.get(read..).unwrap_or_default();
-                if result == CoderResult::InputEmpty {
-                    return;
-                }
-            },
+            ContentTable::Standard(decoder) => decode_pieces(decoder, bytes, false, receive),
             ContentTable::CodePage(characters) => {
                 for piece in bytes.chunks(PIECE_BYTES) {
                     let text: String = piece.iter().filter_map(|byte| characters.get(usize::from(*byte))).collect();

@@ -1,203 +1,161 @@
-//! Decodes text files as editors and shells save them. A file may have a byte order mark, be in UTF-16 as PowerShell
-//! writes it, or end its lines with a carriage return as on classic Mac OS.
+//! Decodes text files as editors and shells save them: with a byte order mark, or in UTF-16 as PowerShell writes it.
+//!
+//! Text without a mark is never changed, so binary keys and names in old character sets can take the same way.
 
 use std::borrow::Cow;
-use std::io::{self, Read};
+use std::io::Read;
 
-/// How the bytes of a text file stand for characters.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
-enum Encoding {
-    /// UTF-8, or another encoding whose bytes are kept.
-    Bytes,
-    Utf16 {
-        is_big_endian: bool,
-    },
-}
+use encoding_rs::{CoderResult, Decoder, Encoding, UTF_8};
+use encoding_rs_io::DecodeReaderBytesBuilder;
 
-/// The number of bytes that are needed to detect the encoding.
-const HEAD_BYTES: usize = 4;
+/// The length of the longest byte order mark, which is that of UTF-8.
+const MARK_BYTES: usize = 3;
 
-/// The encoding of a file that begins with `head`, and the length of its byte order mark.
-fn detect_encoding(head: &[u8]) -> (Encoding, usize) {
-    match head {
-        [0xEF, 0xBB, 0xBF, ..] => (Encoding::Bytes, 3),
-        [0xFF, 0xFE, ..] => (Encoding::Utf16 { is_big_endian: false }, 2),
-        [0xFE, 0xFF, ..] => (Encoding::Utf16 { is_big_endian: true }, 2),
-        // Without a byte order mark, UTF-16 is recognised by two ASCII characters.
-        [1..=0x7F, 0, 1..=0x7F, 0, ..] => (Encoding::Utf16 { is_big_endian: false }, 0),
-        [0, 1..=0x7F, 0, 1..=0x7F, ..] => (Encoding::Utf16 { is_big_endian: true }, 0),
-        _ => (Encoding::Bytes, 0),
-    }
-}
-
-/// Converts a file to UTF-8 without a byte order mark. A file that is neither UTF-8 nor UTF-16 is returned unchanged,
-/// so that binary keys can be read with the same function.
+/// Converts a file to UTF-8 without a byte order mark.
 pub fn decode_text(file: &[u8]) -> Cow<'_, [u8]> {
-    let (encoding, mark_bytes) = detect_encoding(file);
-    let text = file.get(mark_bytes..).unwrap_or_default();
-    let Encoding::Utf16 { is_big_endian } = encoding else { return Cow::Borrowed(text) };
-
-    // Two bytes of UTF-16 become at most three of UTF-8. The buffer must never be reallocated, because that would leave
-    // copies of secrets in memory.
-    let mut decoded = Vec::with_capacity(text.len().saturating_mul(2));
-    let incomplete_bytes = decode_utf16(text, is_big_endian, &mut decoded);
-    if incomplete_bytes > 0 {
-        push(char::REPLACEMENT_CHARACTER, &mut decoded);
+    match Encoding::for_bom(file) {
+        None => Cow::Borrowed(file),
+        Some((encoding, mark_bytes)) if encoding == UTF_8 => Cow::Borrowed(file.get(mark_bytes..).unwrap_or_default()),
+        Some((encoding, _)) => {
+            // The text goes into one buffer that never grows, so that zeroing it leaves no copy of a secret.
+            let mut decoder = encoding.new_decoder_with_bom_removal();
+            let mut text = vec![0; decoder.max_utf8_buffer_length(file.len()).unwrap_or_default()];
+            let (_, _, written, _) = decoder.decode_to_utf8(file, &mut text, true);
+            text.truncate(written);
+            Cow::Owned(text)
+        }
     }
-    Cow::Owned(decoded)
 }
 
 /// Decodes a file for a parser that needs valid UTF-8 and line feeds.
 ///
 /// # Errors
-/// The file is neither UTF-8 nor UTF-16. The error is a lower-case phrase for use in a message.
+/// The file is not text in one of the encodings. The error is a lower-case phrase for use in a message.
 pub fn decode_utf8(file: &[u8]) -> Result<String, String> {
     let text = decode_text(file);
-    match std::str::from_utf8(&text) {
-        Ok(text) if text.contains('\n') => Ok(text.to_owned()),
-        // A file without line feeds may end its lines with carriage returns.
-        Ok(text) => Ok(text.replace('\r', "\n")),
-        Err(error) => {
-            let before = text.get(..error.valid_up_to()).unwrap_or_default();
-            let line = before.iter().filter(|byte| **byte == b'\n').count().saturating_add(1);
-            // Decoded UTF-16 is always valid, so `text` is the file without its byte order mark.
-            let (_, mark_bytes) = detect_encoding(file);
-            let at = mark_bytes.saturating_add(before.len());
-            Err(format!("not valid UTF-8 at byte {at}, in line {line}; save the file as UTF-8"))
-        }
-    }
+    let valid = text.utf8_chunks().next().map_or("", |chunk| chunk.valid());
+    let (problem, before) = match valid.split_once('\0') {
+        Some((before, _)) => ("a zero byte", before),
+        None if valid.len() < text.len() => ("not valid UTF-8", valid),
+        None if valid.contains('\n') => return Ok(valid.to_owned()),
+        // Classic Mac OS ends its lines with carriage returns.
+        None => return Ok(valid.replace('\r', "\n")),
+    };
+    let line = before.matches('\n').count().saturating_add(1);
+    let at = file.len().saturating_sub(text.len()).min(MARK_BYTES).saturating_add(before.len());
+    Err(format!("{problem} at byte {at}, in line {line}; save the file as UTF-8"))
 }
 
-/// The streaming form of [`decode_text`].
-#[derive(Debug, Default)]
+/// Returns a reader that decodes `input` like [`decode_text`].
+pub fn text_reader<R: Read>(input: R) -> impl Read + use<R> {
+    DecodeReaderBytesBuilder::new().utf8_passthru(true).strip_bom(true).build(input)
+}
+
+/// Decodes a file that arrives in pieces, like [`decode_text`].
+#[derive(Default)]
 pub struct TextDecoder {
-    encoding: Option<Encoding>,
-    /// Bytes that are held back until they complete a character, or until the encoding is known.
-    pending: Vec<u8>,
+    state: State,
+    keeps_utf8_mark: bool,
+}
+
+enum State {
+    /// These first bytes are too few to tell whether there is a mark.
+    Undecided(Vec<u8>),
+    Unmarked,
+    Utf8,
+    Utf16(Box<Decoder>),
+}
+
+impl Default for State {
+    fn default() -> Self {
+        Self::Undecided(Vec::new())
+    }
 }
 
 impl TextDecoder {
-    /// Decodes the next piece, and appends its text to `out`.
-    pub fn update(&mut self, bytes: &[u8], out: &mut Vec<u8>) {
-        if self.encoding == Some(Encoding::Bytes) {
-            out.extend_from_slice(bytes);
+    /// Creates a decoder that only changes UTF-16, so that the offsets in any other file stay the same.
+    #[must_use]
+    pub fn of_utf16() -> Self {
+        Self { keeps_utf8_mark: true, ..Self::default() }
+    }
+
+    /// Whether the file has begun with a byte order mark.
+    #[must_use]
+    pub fn has_mark(&self) -> bool {
+        matches!(self.state, State::Utf8 | State::Utf16(_))
+    }
+
+    /// Decodes the next bytes, and passes their text to `receive` in pieces.
+    pub fn update(&mut self, bytes: &[u8], receive: &mut dyn FnMut(&[u8])) {
+        match &mut self.state {
+            State::Unmarked | State::Utf8 => receive(bytes),
+            State::Utf16(decoder) => decode_pieces(decoder, bytes, false, receive),
+            State::Undecided(head) if head.is_empty() && bytes.len() >= MARK_BYTES => self.begin(bytes, receive),
+            State::Undecided(head) => {
+                head.extend_from_slice(bytes);
+                if head.len() >= MARK_BYTES {
+                    let head = std::mem::take(head);
+                    self.begin(&head, receive);
+                }
+            }
+        }
+    }
+
+    /// Passes on the rest of the text.
+    pub fn finish(mut self, receive: &mut dyn FnMut(&[u8])) {
+        if let State::Undecided(head) = &mut self.state {
+            let head = std::mem::take(head);
+            self.begin(&head, receive);
+        }
+        if let State::Utf16(decoder) = &mut self.state {
+            decode_pieces(decoder, &[], true, receive);
+        }
+    }
+
+    fn begin(&mut self, start: &[u8], receive: &mut dyn FnMut(&[u8])) {
+        let skipped_bytes;
+        (self.state, skipped_bytes) = match Encoding::for_bom(start) {
+            None => (State::Unmarked, 0),
+            Some((encoding, _)) if encoding != UTF_8 => {
+                (State::Utf16(encoding.new_decoder_with_bom_removal().into()), 0)
+            }
+            Some((_, mark_bytes)) => (State::Utf8, if self.keeps_utf8_mark { 0 } else { mark_bytes }),
+        };
+        self.update(start.get(skipped_bytes..).unwrap_or_default(), receive);
+    }
+}
+
+/// Passes the text of `bytes` to `receive`. `is_last` says that the file ends with them.
+pub(super) fn decode_pieces(decoder: &mut Decoder, mut bytes: &[u8], is_last: bool, receive: &mut dyn FnMut(&[u8])) {
+    let mut text = [0; 16 << 10];
+    loop {
+        let (result, read, written, _) = decoder.decode_to_utf8(bytes, &mut text, is_last);
+        receive(text.get(..written).unwrap_or_default());
+        bytes = bytes.get(read..).unwrap_or_default();
+        if result == CoderResult::InputEmpty {
             return;
         }
-        self.pending.extend_from_slice(bytes);
-        if self.encoding.is_some() || self.pending.len() >= HEAD_BYTES {
-            self.decode_pending(out);
-        }
     }
-
-    /// Appends the rest of the text.
-    pub fn finish(&mut self, out: &mut Vec<u8>) {
-        self.decode_pending(out);
-        if !self.pending.is_empty() {
-            push(char::REPLACEMENT_CHARACTER, out);
-            self.pending.clear();
-        }
-    }
-
-    fn decode_pending(&mut self, out: &mut Vec<u8>) {
-        let encoding = self.encoding.unwrap_or_else(|| {
-            let (encoding, mark_bytes) = detect_encoding(&self.pending);
-            self.pending.drain(..mark_bytes);
-            encoding
-        });
-        self.encoding = Some(encoding);
-
-        let incomplete_bytes = match encoding {
-            Encoding::Bytes => {
-                out.extend_from_slice(&self.pending);
-                0
-            }
-            Encoding::Utf16 { is_big_endian } => decode_utf16(&self.pending, is_big_endian, out),
-        };
-        self.pending.drain(..self.pending.len().saturating_sub(incomplete_bytes));
-    }
-}
-
-/// Wraps a reader, and decodes its bytes with a [`TextDecoder`].
-pub struct TextReader<R> {
-    input: R,
-    decoder: TextDecoder,
-    text: Vec<u8>,
-    /// The number of bytes of `text` that have already been returned.
-    position: usize,
-}
-
-impl<R> TextReader<R> {
-    /// A reader of the text in `input`.
-    pub fn new(input: R) -> Self {
-        Self { input, decoder: TextDecoder::default(), text: Vec::new(), position: 0 }
-    }
-}
-
-impl<R: Read> Read for TextReader<R> {
-    fn read(&mut self, out: &mut [u8]) -> io::Result<usize> {
-        let mut piece = [0; 8 << 10];
-        while self.position == self.text.len() {
-            self.text.clear();
-            self.position = 0;
-            let bytes = self.input.read(&mut piece)?;
-            self.decoder.update(piece.get(..bytes).unwrap_or_default(), &mut self.text);
-            if bytes == 0 {
-                self.decoder.finish(&mut self.text);
-                break;
-            }
-        }
-        let bytes = self.text.get(self.position..).unwrap_or_default().read(out)?;
-        self.position = self.position.saturating_add(bytes);
-        Ok(bytes)
-    }
-}
-
-/// Appends the decoded characters to `out`. Returns the number of bytes at the end that form an incomplete character.
-fn decode_utf16(bytes: &[u8], is_big_endian: bool, out: &mut Vec<u8>) -> usize {
-    let unit = |pair: &[u8; 2]| if is_big_endian { u16::from_be_bytes(*pair) } else { u16::from_le_bytes(*pair) };
-    let (pairs, odd_byte) = bytes.as_chunks::<2>();
-    let (complete_pairs, surrogate_bytes) = match pairs.split_last() {
-        // A high surrogate is only the first half of a character.
-        Some((last, before)) if (0xD800..0xDC00).contains(&unit(last)) => (before, 2),
-        _ => (pairs, 0),
-    };
-    for character in char::decode_utf16(complete_pairs.iter().map(unit)) {
-        push(character.unwrap_or(char::REPLACEMENT_CHARACTER), out);
-    }
-    odd_byte.len().saturating_add(surrogate_bytes)
-}
-
-fn push(character: char, out: &mut Vec<u8>) {
-    out.extend_from_slice(character.encode_utf8(&mut [0; 4]).as_bytes());
 }
 
 #[cfg(test)]
 mod tests {
     use super::*;
 
-    fn utf16(text: &str, unit: fn(u16) -> [u8; 2]) -> Vec<u8> {
-        text.encode_utf16().flat_map(unit).collect()
-    }
-
     #[test]
     fn files_of_every_system_have_the_same_text() {
         for text in ["", "a", "id = 1\r\n", "Müller 日本 🔑\n", "🔑"] {
-            let mut files = vec![text.as_bytes().to_vec(), ["\u{feff}", text].concat().into_bytes()];
-            for unit in [u16::to_le_bytes, u16::to_be_bytes] {
-                files.push(utf16(&["\u{feff}", text].concat(), unit));
-                if text.is_ascii() && text.len() > 1 {
-                    files.push(utf16(text, unit));
-                }
-            }
-            for file in files {
+            let marked = ["\u{feff}", text].concat();
+            let utf16 = [u16::to_le_bytes, u16::to_be_bytes].map(|unit| marked.encode_utf16().flat_map(unit).collect());
+            for file in [text.as_bytes().to_vec(), marked.into_bytes()].into_iter().chain(utf16) {
                 assert_eq!(decode_text(&file), text.as_bytes(), "{file:?}");
-                assert_eq!(io::read_to_string(TextReader::new(&*file)).unwrap(), text);
+                assert_eq!(std::io::read_to_string(text_reader(&*file)).unwrap(), text);
                 for length in 1..=5 {
                     let (mut decoder, mut out) = (TextDecoder::default(), Vec::new());
                     for piece in file.chunks(length) {
-                        decoder.update(piece, &mut out);
+                        decoder.update(piece, &mut |text| out.extend_from_slice(text));
                     }
-                    decoder.finish(&mut out);
+                    decoder.finish(&mut |text| out.extend_from_slice(text));
                     assert_eq!(out, text.as_bytes(), "{file:?} in pieces of {length}");
                 }
             }
@@ -212,5 +170,6 @@ mod tests {
         assert_eq!(decode_utf8(b"a\r\nb").unwrap(), "a\r\nb");
         let error = decode_utf8(b"\xef\xbb\xbfa\nM\xfcller").unwrap_err();
         assert_eq!(error, "not valid UTF-8 at byte 6, in line 2; save the file as UTF-8");
+        assert_eq!(decode_utf8(b"a\0=\0").unwrap_err(), "a zero byte at byte 1, in line 1; save the file as UTF-8");
     }
 }

@@ -88,7 +88,7 @@ pub fn parse_duration(text: &str, kind: DurationKind) -> Result<Duration, Durati
     let unit = text.get(number.len()..).filter(|unit| !unit.is_empty());
     let number = number.trim_end();
     let duration = if number.bytes().all(|byte| byte.is_ascii_digit() || byte == b'.') {
-        let factor = number.parse().ok().filter(|factor| *factor <= f64::from(u32::MAX)).ok_or(invalid)?;
+        let factor = number.parse::<f64>().ok().filter(|factor| *factor <= f64::from(u32::MAX)).ok_or(invalid)?;
         let unit = unit.or(kind.default_unit()).ok_or(invalid)?;
         let unit = parse_span(&format!("1{unit}"), invalid)?;
         Duration::try_from_secs_f64(unit.as_secs_f64() * factor).map_err(|_| invalid)?
@@ -145,7 +145,8 @@ mod tests {
             assert_eq!(parse_duration(text, DurationKind::Age), Ok(Duration::from_secs(seconds)), "{text}");
         }
         assert_eq!(parse_duration("0.01s", DurationKind::Age), Ok(Duration::from_millis(10)));
-        for text in ["", "h", ".", "0", "0s", "-1", "-1h", "2d ago", "1.2.3h", "1e3s", "inf", "99999999999", "1y", "6M"] {
+        for text in ["", "h", ".", "0", "0s", "-1", "-1h", "2d ago", "1.2.3h", "1e3s", "inf", "99999999999", "1y", "6M"]
+        {
             assert!(parse_duration(text, DurationKind::Age).is_err(), "{text}");
         }
     }

@@ -19,7 +19,7 @@ use std::path::Path;
 use unicode_normalization::{IsNormalized, UnicodeNormalization as _, is_nfc_quick};
 
 pub use charset::{Charset, CharsetGuesser, ContentDecoder};
-pub use decode::{TextDecoder, TextReader, decode_text, decode_utf8};
+pub use decode::{TextDecoder, decode_text, decode_utf8, text_reader};
 pub use duration::{DurationError, DurationKind, human_duration, parse_duration};
 pub use size::{SizeError, human_bytes, parse_size};
 pub use unescape::{read_escape, unescaped};

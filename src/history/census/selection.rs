@@ -2,12 +2,13 @@
 
 use std::cmp::Reverse;
 use std::collections::BTreeMap;
+use std::ops::Bound;
 
 use veritar_core::parent_path_str;
 
 use super::gaps::{Gap, GapNames, ItemClass, NameHashes, name_hash};
 use super::items::{Census, Item, ItemKind};
-use super::paths::{inside, with_parents};
+use super::paths::inside;
 use super::place::joined;
 use super::summary::summarize_directories;
 
@@ -34,12 +35,22 @@ pub(super) struct Selection {
 impl Selection {
     /// Returns the place of the outermost gap that has `name`, or a directory around it.
     pub(super) fn gap_around<'n>(&self, name: &'n str) -> Option<&'n str> {
-        if self.gaps.is_empty() {
-            return None;
+        let mut outermost = None;
+        let mut child = name;
+        // Looking up each ancestor would take time that grows with the square of the depth. An ancestor sorts before
+        // its children, so the last gap up to the parent shows how many ancestors have none.
+        while !child.is_empty() {
+            let parent = parent_path_str(child);
+            let up_to_parent = (Bound::Unbounded, Bound::Included(parent));
+            let Some((place, gap)) = self.gaps.range::<str, _>(up_to_parent).next_back() else { break };
+            if place == parent && gap.has(child) {
+                outermost = Some(parent);
+            }
+            let shared_bytes = place.bytes().zip(parent.bytes()).take_while(|(left, right)| left == right).count();
+            let next_slash = parent.bytes().skip(shared_bytes + 1).position(|byte| byte == b'/');
+            child = next_slash.map_or(parent, |slash| &parent[..shared_bytes + 1 + slash]);
         }
-        let around =
-            with_parents(name).filter(|(child, parent)| self.gaps.get(*parent).is_some_and(|gap| gap.has(child)));
-        around.last().map(|(_, parent)| parent)
+        outermost
     }
 
     pub(super) fn gap_in(&mut self, place: &str) -> &mut Gap {

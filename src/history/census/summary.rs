@@ -79,8 +79,12 @@ fn groups_from_top(items: &BTreeMap<String, Item>) -> Vec<Siblings> {
         let weight = children.iter().map(|(_, weight)| *weight).fold(0, u64::saturating_add);
         groups.push(Siblings { parent: parent.to_owned(), children, weight });
     }
-    groups.sort_by_cached_key(|group| (ancestors(&group.parent).count(), Reverse(group.weight)));
+    groups.sort_by_cached_key(|group| (depth(&group.parent), Reverse(group.weight)));
     groups
+}
+
+fn depth(directory: &str) -> usize {
+    directory.matches('/').count() + usize::from(!directory.is_empty())
 }
 
 fn important_parents(groups: &[Siblings], open_directories: &[&str]) -> BTreeSet<String> {
@@ -89,7 +93,16 @@ fn important_parents(groups: &[Siblings], open_directories: &[&str]) -> BTreeSet
         |group: &&Siblings| group.children.len() > MANY_CHILDREN || group.weight >= total / IMPORTANT_SHARE_DIVISOR;
     let parents =
         groups.iter().filter(is_important).map(|group| group.parent.as_str()).chain(open_directories.iter().copied());
-    parents.flat_map(|parent| ancestors(parent).chain([parent])).map(str::to_owned).collect()
+    let mut important = BTreeSet::new();
+    for parent in parents {
+        // The ancestors of a known directory are known too.
+        for directory in std::iter::once(parent).chain(ancestors(parent)) {
+            if !important.insert(directory.to_owned()) {
+                break;
+            }
+        }
+    }
+    important
 }
 
 /// Removes the items and the gaps that lie inside a gap.

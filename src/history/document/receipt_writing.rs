@@ -32,21 +32,27 @@ impl Receipt {
     /// Serializes the receipt. The verification report is omitted if it would make the receipt too large.
     pub fn to_json(&self) -> Vec<u8> {
         // Serializing cannot fail, because all map keys are strings.
-        let serialize = |receipt: &Self| {
-            let mut json = serde_json::to_vec_pretty(receipt).unwrap_or_default();
-            json.push(b'\n');
-            json
-        };
-        let json = serialize(self);
-        if json.len() as u64 <= MAX_RECEIPT_BYTES {
-            return json;
+        let mut json = serde_json::to_vec_pretty(self).unwrap_or_default();
+        if json.len() as u64 >= MAX_RECEIPT_BYTES {
+            json = serde_json::to_vec_pretty(&self.without_report()).unwrap_or_default();
         }
-        // A report with very many findings must not prevent the archive from being published.
+        json.push(b'\n');
+        json
+    }
+
+    /// Returns the receipt as [`Self::to_json`] stores it.
+    pub fn within_limit(&self) -> Cow<'_, Self> {
+        let bytes = serde_json::to_vec_pretty(self).map_or(0, |json| json.len());
+        if bytes as u64 >= MAX_RECEIPT_BYTES { Cow::Owned(self.without_report()) } else { Cow::Borrowed(self) }
+    }
+
+    /// A report with very many findings must not prevent the archive from being published.
+    fn without_report(&self) -> Self {
         let mut short = self.clone();
         short.report = None;
         short.is_report_omitted = true;
         short.add_warning("the verification report was omitted because it is too large".to_owned());
-        serialize(&short)
+        short
     }
 
     /// Compares the `census` of the archive with the `baseline` of the earlier backups, and warns about each loss, and

@@ -32,6 +32,11 @@ impl FilePattern {
             && (self.is_simple || self.matcher().is_some_and(|matcher| matcher.is_match(path)))
     }
 
+    /// Returns the text that every matching file name starts with.
+    pub fn name_start(&self) -> &str {
+        &self.name_ends.0
+    }
+
     pub(super) fn may_match_name(&self, name: &str) -> bool {
         let (start, end) = &self.name_ends;
         name.strip_prefix(start).is_some_and(|rest| rest.ends_with(end))

@@ -6,19 +6,28 @@ use std::os::unix::fs::MetadataExt as _;
 use std::path::Path;
 
 use blake3::Hasher;
+use walkdir::WalkDir;
 
 /// Adds the size and timestamps of a file to `hasher`. For a directory, such as the data directory of a Docker engine,
 /// it adds those of all files below it.
 pub fn hash_file_times(hasher: &mut Hasher, path: &Path, file: &Metadata) -> io::Result<()> {
-    if file.is_dir() {
-        let mut entries = std::fs::read_dir(path)?.collect::<io::Result<Vec<_>>>()?;
-        entries.sort_by_key(std::fs::DirEntry::file_name);
-        return entries.iter().try_for_each(|entry| hash_file_times(hasher, &entry.path(), &entry.metadata()?));
+    if !file.is_dir() {
+        hash_times(hasher, file);
+        return Ok(());
     }
+    for entry in WalkDir::new(path).min_depth(1).sort_by_file_name() {
+        let entry = entry?;
+        if !entry.file_type().is_dir() {
+            hash_times(hasher, &entry.metadata()?);
+        }
+    }
+    Ok(())
+}
+
+fn hash_times(hasher: &mut Hasher, file: &Metadata) {
     // A program can set the modification time, but only the kernel sets the change time (ctime).
     let times = [file.mtime(), file.mtime_nsec(), file.ctime(), file.ctime_nsec()];
     hasher.update(format!("{} {times:?} ", file.len()).as_bytes());
-    Ok(())
 }
 
 /// Like [`hash_file_times`], for a file that may be missing. Its absence also changes the digest.

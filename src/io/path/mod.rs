@@ -309,8 +309,7 @@ impl ArchivePath {
         match self {
             Self::StandardInput => Ok(Vec::new()),
             Self::File(path) => {
-                let directory =
-                    path.parent().filter(|directory| !directory.as_os_str().is_empty()).unwrap_or(Path::new("."));
+                let directory = crate::directory_of(path);
                 std::fs::read_dir(directory)?.map(|file| Ok(file?.file_name().to_string_lossy().into_owned())).collect()
             }
             Self::Object(object) => object.sibling_names(),

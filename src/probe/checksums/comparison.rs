@@ -7,6 +7,7 @@
 //!   *WAL* (write-ahead log) that the manifest names.
 //! - The *table of contents* of a dump by `pg_dump`, which names the data files but has no checksums.
 
+use std::borrow::Cow;
 use std::collections::{BTreeMap, BTreeSet, HashSet};
 use std::sync::Arc;
 
@@ -196,18 +197,18 @@ impl<'a> ListComparison<'a, '_> {
         // Only a list that a person made, such as `SHA256SUMS`, has `DigestNeed::Required`. It may have been made in
         // any working directory, so its paths may need a correction. PostgreSQL's lists always have the right paths.
         let may_be_relocated = self.list.digests == DigestNeed::Required;
-        let relocated = if may_be_relocated {
-            relocated(&normalized(&self.source.path), &self.list.files, self.disk)
-        } else {
-            None
-        };
-        let files = relocated.as_ref().unwrap_or(&self.list.files);
+        let list_path = normalized(&self.source.path);
+        let [files, absolute] = [&self.list.files, &self.list.absolute].map(|listed| {
+            let relocated = may_be_relocated.then(|| relocated(&list_path, listed, self.disk)).flatten();
+            relocated.map_or(Cow::Borrowed(listed), |relocated| Cow::Owned(relocated.files))
+        });
+        let files = &*files;
 
         let mut counts = Counts { outside: self.list.outside, ..Counts::default() };
         self.compare_relative_paths(files, &mut counts);
-        self.compare_absolute_paths(&mut counts);
+        self.compare_absolute_paths(&absolute, &mut counts);
         self.report_not_compared(&counts);
-        self.find_unlisted(files);
+        self.find_unlisted(files.iter().chain(absolute.iter()));
 
         // Only the table of contents of a PostgreSQL dump is an ordered list.
         if self.list.is_ordered {
@@ -248,8 +249,8 @@ impl<'a> ListComparison<'a, '_> {
 
     /// Compares the files that are listed with absolute paths. Such a file is not reported as missing, because the
     /// archive need not start at the root directory.
-    fn compare_absolute_paths(&mut self, counts: &mut Counts) {
-        for listed in self.list.absolute.iter() {
+    fn compare_absolute_paths(&mut self, files: &FileTable, counts: &mut Counts) {
+        for listed in files.iter() {
             let result = self.disk.file(&listed.path).map(|found| self.compare_file(&listed, &found));
             let count = match result {
                 Some(Compared::Yes) => &mut counts.compared,
@@ -424,11 +425,11 @@ impl<'a> ListComparison<'a, '_> {
     }
 
     /// Reports files that a complete list does not name.
-    fn find_unlisted(&mut self, files: &FileTable) {
+    fn find_unlisted(&mut self, files: impl Iterator<Item = File>) {
         let Some(directory) = &self.list.complete_directory else { return };
         // A listed path can lead through a symbolic link, as it does for a tablespace.
         let mut listed = FileSet::default();
-        for found in files.iter().filter_map(|file| self.disk.at(&file.path).or_else(|| self.disk.file(&file.path))) {
+        for found in files.filter_map(|file| self.disk.at(&file.path).or_else(|| self.disk.file(&file.path))) {
             listed.insert(found.id);
         }
 

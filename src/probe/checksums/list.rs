@@ -8,7 +8,7 @@
 use std::collections::BTreeSet;
 
 use veritar_core::code::{self, Severity};
-use veritar_core::{ChecksumAlgorithm, ChecksumLine, ChecksumLines, Limits, TextDecoder, split_path, to_usize};
+use veritar_core::{ChecksumAlgorithm, ChecksumLine, ListLine, ListReader, split_path, to_usize};
 use veritar_io::ChecksumAlgorithms;
 
 use super::backup_manifest::{ManifestItem, ManifestReader};
@@ -148,20 +148,15 @@ struct ListProbe {
     implied_name: Option<Vec<u8>>,
     format: Format,
     is_bagit: bool,
-    decoder: TextDecoder,
-    /// The part of the current line that has been decoded so far.
-    line: Vec<u8>,
-    lines: ChecksumLines,
+    reader: ListReader,
     list: ChecksumList,
     invalid_lines: u64,
-    max_line_bytes: usize,
     max_bytes: usize,
     is_over_limit: bool,
 }
 
 impl ListProbe {
     fn new(input: &ProbeInput<'_>) -> Self {
-        let Limits { path_bytes, checksum_bytes, .. } = *input.limits;
         let (directory, name) = split_path(input.path);
         let is_manifest = name == b"backup_manifest";
         let is_bagit = name.starts_with(b"manifest-") && name.ends_with(b".txt");
@@ -185,32 +180,25 @@ impl ListProbe {
             implied_name: implied_name(name).map(<[u8]>::to_vec),
             format: if is_manifest { Format::Manifest(Box::default()) } else { Format::Unknown },
             is_bagit,
-            decoder: TextDecoder::default(),
-            line: Vec::new(),
-            lines: ChecksumLines::default(),
+            reader: ListReader::default(),
             list,
             invalid_lines: 0,
-            // Escaping can make a name four times as long, and the line also holds a digest.
-            max_line_bytes: to_usize(path_bytes.saturating_mul(4)).saturating_add(1_024),
-            max_bytes: to_usize(checksum_bytes),
+            max_bytes: to_usize(input.limits.checksum_bytes),
             is_over_limit: false,
         }
     }
 
-    fn end_line(&mut self) {
-        let mut line = std::mem::take(&mut self.line);
-        if line.len() > self.max_line_bytes {
-            self.invalid_lines = self.invalid_lines.saturating_add(1);
-        } else {
-            self.read_line(&line);
+    fn read_line(&mut self, line: ListLine<'_>) {
+        let is_first = matches!(self.format, Format::Unknown);
+        if is_first && Mtree::is_start(line.text) && !matches!(line.parsed, ChecksumLine::File(_)) {
+            self.format = Format::Mtree(Mtree::default());
+            self.list.complete_directory = Some(self.directory.clone());
+        } else if is_first && line.parsed != ChecksumLine::Blank {
+            self.format = Format::Sums;
         }
-        line.clear();
-        self.line = line;
-    }
 
-    fn read_line(&mut self, line: &[u8]) {
         if let Format::Mtree(mtree) = &mut self.format {
-            match mtree.line(line) {
+            match mtree.line(line.text) {
                 Ok(Some(file)) if !file.is_optional => {
                     let digests = file.digests.iter().map(|(algorithm, digest)| (*algorithm, digest.as_slice()));
                     self.list.add(&self.directory, &file.path, file.size, digests);
@@ -221,19 +209,7 @@ impl ListProbe {
             return;
         }
 
-        let parsed = self.lines.line(line);
-        if matches!(self.format, Format::Unknown) {
-            if Mtree::is_start(line) && !matches!(parsed, ChecksumLine::File(_)) {
-                self.format = Format::Mtree(Mtree::default());
-                self.list.complete_directory = Some(self.directory.clone());
-                // Now that the format is known, read the same line again as mtree.
-                return self.read_line(line);
-            }
-            if parsed != ChecksumLine::Blank {
-                self.format = Format::Sums;
-            }
-        }
-        self.add(parsed);
+        self.add(line.parsed);
     }
 
     fn add(&mut self, mut line: ChecksumLine) {
@@ -256,22 +232,6 @@ impl ListProbe {
                 self.list.add(&self.directory, &name, None, std::iter::once((*algorithm, digest.as_slice())));
             }
             ChecksumLine::File(_) | ChecksumLine::Invalid => self.invalid_lines = self.invalid_lines.saturating_add(1),
-        }
-    }
-
-    /// Splits decoded text into lines, and parses each complete line.
-    fn read_text(&mut self, text: &[u8]) {
-        // `sha256sum -z` ends its lines with a zero byte.
-        let is_line_end = |byte: &u8| matches!(byte, b'\n' | 0);
-        for piece in text.split_inclusive(is_line_end) {
-            let is_complete = piece.last().is_some_and(is_line_end);
-            let line = piece.split_last().filter(|_| is_complete).map_or(piece, |(_, line)| line);
-            if self.line.len() <= self.max_line_bytes {
-                self.line.extend_from_slice(line);
-            }
-            if is_complete {
-                self.end_line();
-            }
         }
     }
 }
@@ -360,21 +320,14 @@ impl Probe for ListProbe {
             return;
         }
 
-        let mut text = Vec::with_capacity(bytes.len());
-        self.decoder.update(bytes, &mut text);
-        self.read_text(&text);
+        let mut reader = std::mem::take(&mut self.reader);
+        reader.update(bytes, &mut |line| self.read_line(line));
+        self.reader = reader;
         self.is_over_limit = self.list.held_bytes() > self.max_bytes;
     }
 
     fn finish(mut self: Box<Self>) -> ProbeResult {
-        let mut rest = Vec::new();
-        self.decoder.finish(&mut rest);
-        self.read_text(&rest);
-        if !self.line.is_empty() {
-            self.end_line();
-        }
-        let last = self.lines.finish();
-        self.add(last);
+        std::mem::take(&mut self.reader).finish(&mut |line| self.read_line(line));
 
         let mut result = ProbeResult::default();
         if self.is_over_limit {

@@ -42,22 +42,7 @@ pub use member::member_probe;
 pub(crate) use packed::PackedFiles;
 pub(crate) use table::{File, FileContent, FileTable};
 
-/// Resolves `name` against `directory`, and removes `.` and `..`. A name that begins with a slash is relative to the
-/// root of the archive. Returns `None` if the result is the root itself or lies outside the archive.
-pub(crate) fn resolve(directory: &[u8], name: &[u8]) -> Option<Vec<u8>> {
-    let directory = if name.starts_with(b"/") { &[] } else { directory };
-    let mut parts: Vec<&[u8]> = Vec::new();
-    for part in directory.split(|byte| *byte == b'/').chain(name.split(|byte| *byte == b'/')) {
-        match part {
-            b"" | b"." => {}
-            b".." => {
-                parts.pop()?;
-            }
-            _ => parts.push(part),
-        }
-    }
-    (!parts.is_empty()).then(|| parts.join(&b'/'))
-}
+pub(crate) use veritar_core::resolve;
 
 #[cfg(test)]
 mod tests {

@@ -1,70 +1,35 @@
-//! Finds the files of a checksum list whose names are not relative to the list's own directory.
-//!
-//! This happens after `sha256sum photos/* >photos/sums`, when a directory was renamed after the list was written, or
-//! when the list has absolute Windows paths.
+//! Corrects the paths in a checksum list that is a member of the archive. [`NameMapping`] says when that is needed.
 
-use veritar_core::{parent_path, unix_name};
+use veritar_core::{NameMapping, parent_path, spellings};
 
 use super::FileTable;
-use super::disk::{Disk, ancestors, joined};
+use super::disk::{Disk, ancestors};
 
-/// The number of parent directories of the list in which its files are searched.
-const MAX_PARENTS: usize = 16;
-
-/// A way to map the names in a list to paths in the archive.
-struct Relocation<'a> {
-    /// The directory that the names are relative to.
-    directory: &'a [u8],
-    /// The length of the prefix that is removed from each name.
-    prefix_bytes: usize,
+/// The files of a list with corrected paths.
+pub(super) struct Relocated {
+    pub(super) files: FileTable,
+    /// Whether the files were found in another directory than the list says, and not just under another spelling.
+    pub(super) is_moved: bool,
 }
 
-impl Relocation<'_> {
-    fn apply(&self, name: &[u8]) -> Vec<u8> {
-        joined(self.directory, name.get(self.prefix_bytes..).unwrap_or_default())
-    }
-}
+/// Corrects the `listed` files of the list at `path`. Returns `None` if there is nothing to correct.
+pub(super) fn relocated(path: &[u8], listed: &FileTable, disk: &Disk<'_>) -> Option<Relocated> {
+    let directory = parent_path(path);
+    // The parser has put the list's directory in front of each name.
+    let name_of = |path: &[u8]| below(path, directory).map_or_else(|| [b"/", path].concat(), <[u8]>::to_vec);
+    let names = || listed.iter().map(|file| name_of(&file.path));
+    let exists = |path: &[u8]| disk.at(path).is_some();
 
-/// Returns the `listed` files of the list at `path` with corrected paths.
-///
-/// If even one listed file is where the list says, the paths are taken to be right, and the result is `None`. It is
-/// also `None` if every attempted correction fails.
-pub(super) fn relocated(path: &[u8], listed: &FileTable, disk: &Disk<'_>) -> Option<FileTable> {
-    if listed.iter().any(|file| disk.at(&file.path).is_some()) {
+    let mapping = NameMapping::find(directory, ancestors(directory).skip(1), names, &exists);
+    let is_moved = mapping.is_moved();
+    if !is_moved && names().all(|name| spellings(&name).count() == 1) {
         return None;
     }
-
-    let directory = parent_path(path);
-    // The parser has put the list's directory in front of each name. Remove it again, and convert Windows paths.
-    let name_of = |path: &[u8]| unix_name(below(path, directory).unwrap_or(path)).into_owned();
-    let names = || listed.iter().map(|file| name_of(&file.path));
-
-    // Try the list's own directory, first with the full names and then without their common prefix. After that, try
-    // each parent directory. The first candidate that finds any file is used.
-    let mut candidates = vec![
-        Relocation { directory, prefix_bytes: 0 },
-        Relocation { directory, prefix_bytes: common_directory_bytes(names()) },
-    ];
-    for parent in ancestors(directory).skip(1).take(MAX_PARENTS) {
-        candidates.push(Relocation { directory: parent, prefix_bytes: 0 });
-    }
-    let finds_a_file = |candidate: &Relocation<'_>| names().any(|name| disk.at(&candidate.apply(&name)).is_some());
-    let relocation = candidates.into_iter().find(finds_a_file)?;
-    Some(listed.renamed(|path| Some(relocation.apply(&name_of(path)))))
+    let files = listed.renamed(|path| mapping.path(&name_of(path), &exists).or_else(|| Some(path.to_vec())));
+    Some(Relocated { files, is_moved })
 }
 
 /// Returns `path` relative to `directory`, or `None` if it is not inside that directory.
 pub(super) fn below<'p>(path: &'p [u8], directory: &[u8]) -> Option<&'p [u8]> {
     if directory.is_empty() { Some(path) } else { path.strip_prefix(directory)?.strip_prefix(b"/") }
-}
-
-/// Returns the length of the directory prefix that all names share, including its final slash.
-fn common_directory_bytes(mut names: impl Iterator<Item = Vec<u8>>) -> usize {
-    let Some(first) = names.next() else { return 0 };
-    let common = names.fold(first.len(), |common, name| {
-        let same = first.iter().zip(name.iter()).take_while(|(left, right)| left == right).count();
-        common.min(same)
-    });
-    let slash = first.get(..common).and_then(|start| start.iter().rposition(|byte| *byte == b'/'));
-    slash.map_or(0, |slash| slash.saturating_add(1))
 }

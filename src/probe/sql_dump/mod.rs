@@ -36,13 +36,12 @@ mod stream_finder;
 mod syntax;
 mod table_meter;
 mod tokens;
-mod utf16;
 mod values;
 
 use veritar_archive::{SQL_HEAD_BYTES, SqlEngine, SqlProgram, detect_sql_dump};
 use veritar_core::code::{self, Severity};
 use veritar_core::known::rule_set;
-use veritar_core::{Area, Utf8Check, escaped, keep_tail, to_u64};
+use veritar_core::{Area, TextDecoder, Utf8Check, escaped, keep_tail, to_u64};
 
 use crate::kind::{DatabaseFormat, Probe, ProbeKind, ProbeSettings};
 use crate::result::{ContentFault, ProbeResult, SqlTraits};
@@ -141,7 +140,8 @@ pub(crate) struct SqlDumpProbe {
     /// Whether the file may be a script of an application although it begins like a dump.
     may_be_script: bool,
     exported_from: Option<SqlEngine>,
-    narrowing: utf16::Narrowing,
+    /// The tools of SQL Server write scripts in UTF-16. A dump in that encoding is damaged, and has no decoder.
+    decoder: Option<TextDecoder>,
 }
 
 /// A dump whose program is known.
@@ -187,7 +187,7 @@ impl SqlDumpProbe {
 
     /// Creates a probe for a member that no rule describes. Its result has [`SqlTraits`] unless it is a large dump.
     pub(crate) fn for_member() -> Self {
-        Self { may_be_script: true, ..Self::default() }
+        Self { may_be_script: true, decoder: Some(TextDecoder::of_utf16()), ..Self::default() }
     }
 
     /// Recognises the program by the bytes in `head`, creates `self.dump` and passes these bytes to it. Returns false
@@ -329,10 +329,8 @@ impl Dump {
     }
 }
 
-impl Probe for SqlDumpProbe {
-    fn update(&mut self, bytes: &[u8]) {
-        let text = if self.may_be_script { self.narrowing.apply(bytes) } else { bytes.into() };
-        let bytes = text.as_ref();
+impl SqlDumpProbe {
+    fn add_text(&mut self, bytes: &[u8]) {
         if self.nul_offset.is_none() {
             self.nul_offset = memchr::memchr(0, bytes).map(|at| self.bytes.saturating_add(to_u64(at)));
         }
@@ -357,8 +355,19 @@ impl Probe for SqlDumpProbe {
             dump.update(rest);
         }
     }
+}
+
+impl Probe for SqlDumpProbe {
+    fn update(&mut self, bytes: &[u8]) {
+        let Some(mut decoder) = self.decoder.take() else { return self.add_text(bytes) };
+        decoder.update(bytes, &mut |text| self.add_text(text));
+        self.decoder = Some(decoder);
+    }
 
     fn finish(mut self: Box<Self>) -> ProbeResult {
+        if let Some(decoder) = self.decoder.take() {
+            decoder.finish(&mut |text| self.add_text(text));
+        }
         let mut result = ProbeResult::default();
         if let Some(offset) = self.nul_offset {
             result.add_fault(

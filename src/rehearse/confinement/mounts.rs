@@ -1,7 +1,6 @@
 //! Lists the files and directories of this machine that a sandbox shows.
 
 use std::ffi::OsString;
-use std::os::unix::ffi::OsStringExt as _;
 use std::path::{Path, PathBuf};
 
 use super::HOME;
@@ -75,7 +74,7 @@ pub(super) fn list(installation: &[PathBuf], home: &Path) -> Vec<Mount> {
         });
     }
 
-    let nested = nested_mounts(&mounts, &std::fs::read("/proc/self/mounts").unwrap_or_default());
+    let nested = nested_mounts(&mounts, &veritar_io::Mount::all().unwrap_or_default());
     mounts.extend(nested);
     mounts.extend(DEVICES.map(|device| Mount::at_same_path(Path::new(device), DEVICE)));
     mounts.push(Mount { source: home.to_owned(), target: HOME.into(), options: WRITABLE });
@@ -83,8 +82,8 @@ pub(super) fn list(installation: &[PathBuf], home: &Path) -> Vec<Mount> {
 }
 
 /// Returns a read-only mount for each file system that is mounted below one of `mounts`, because such a file system
-/// would otherwise stay writable. `table` is the content of `/proc/self/mounts`.
-fn nested_mounts(mounts: &[Mount], table: &[u8]) -> Vec<Mount> {
+/// would otherwise stay writable. `table` has the mounts of this machine.
+fn nested_mounts(mounts: &[Mount], table: &[veritar_io::Mount]) -> Vec<Mount> {
     let directories: Vec<(PathBuf, &Path)> = mounts
         .iter()
         .filter(|mount| mount.options != LINK)
@@ -92,15 +91,12 @@ fn nested_mounts(mounts: &[Mount], table: &[u8]) -> Vec<Mount> {
         .collect();
 
     let mut nested = Vec::new();
-    for line in table.split(|byte| *byte == b'\n') {
-        let fields: Vec<&[u8]> = line.split(|byte| *byte == b' ').collect();
-        let [_, point, _, options, ..] = fields[..] else { continue };
-        let source = unescaped_mount_point(point);
-        let is_data = options.split(|byte| *byte == b',').any(|option| option == b"noexec");
+    for veritar_io::Mount { mount_point: source, options, .. } in table {
+        let is_data = options.iter().any(|option| option == "noexec");
         let options = if is_data { READ_ONLY_DATA } else { READ_ONLY };
         for (directory, target) in &directories {
             if let Ok(below) = source.strip_prefix(directory)
-                && source != *directory
+                && source != directory
             {
                 nested.push(Mount { source: source.clone(), target: target.join(below), options });
             }
@@ -109,31 +105,16 @@ fn nested_mounts(mounts: &[Mount], table: &[u8]) -> Vec<Mount> {
     nested
 }
 
-/// The kernel writes a space in a mount point as `\040`, and escapes tabs, line feeds and backslashes in the same way.
-fn unescaped_mount_point(mut escaped: &[u8]) -> PathBuf {
-    let octal = |digits: &[u8]| u8::from_str_radix(std::str::from_utf8(digits).ok()?, 8).ok();
-    let mut path = Vec::new();
-    while let Some((byte, rest)) = escaped.split_first() {
-        escaped = rest;
-        match rest.split_at_checked(3).and_then(|(digits, after)| Some((octal(digits)?, after))) {
-            Some((value, after)) if *byte == b'\\' => {
-                path.push(value);
-                escaped = after;
-            }
-            _ => path.push(*byte),
-        }
-    }
-    OsString::from_vec(path).into()
-}
-
 #[cfg(test)]
 mod tests {
     use super::*;
 
     #[test]
     fn file_systems_below_a_shown_directory_become_read_only() {
-        let table = b"a /shown ext4 rw 0 0\nb /shown/my\\0401 tmpfs rw,noexec 0 0\nc /shown2/other ext4 rw 0 0\n";
-        let nested = nested_mounts(&[Mount::at_same_path(Path::new("/shown"), READ_ONLY)], table);
+        let table = b"1 0 8:1 / /shown rw - ext4 a rw\n2 1 0:9 / /shown/my\\0401 rw,noexec shared:1 - tmpfs b rw\n\
+            3 0 8:2 / /shown2/other rw - ext4 c rw\n";
+        let nested =
+            nested_mounts(&[Mount::at_same_path(Path::new("/shown"), READ_ONLY)], &veritar_io::Mount::in_table(table));
         let arguments: Vec<_> = nested.iter().flat_map(Mount::arguments).collect();
         assert_eq!(arguments, ["/shown/my 1", "/shown/my 1", READ_ONLY_DATA]);
     }

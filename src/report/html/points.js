@@ -2,6 +2,7 @@
 
 const DAY = 864e5;
 const RECENT_DAYS = 14;
+const NOTICE_DAYS = 30;
 /** A longer period without any backup gets one row. */
 const MAX_EMPTY_DAYS = 7;
 
@@ -42,7 +43,9 @@ function daysOf(group) {
   const isDaily = backups.size > 2 && backups.size * 2 > last - first + 1;
   const resultOf = (each) => {
     if (each.points.length > 0) return { status: "ready", label: "restore point" };
-    if (each.backups.length > 0) return { status: "failed", label: "no restore point" };
+    // The report has no backups after the last point before `--before`, but there may be some.
+    const isLeftOut = report.before !== undefined && each.day > last;
+    if (each.backups.length > 0 || isLeftOut) return { status: "failed", label: "no restore point" };
     return { status: isDaily && each.day !== today ? "absent" : "none", label: "no backup" };
   };
   return days.map((each) => ({ ...each, ...resultOf(each) }));
@@ -65,6 +68,14 @@ function dayStrip(group, hasDates) {
   return days.length > 0 && element("ol", { class: hasDates ? "strip" : "strip compact", "aria-label": "Recent days" }, days.map(tile));
 }
 
+/** The day on which a certificate expires. It stands out if that has happened, or happens within a month. */
+function expiry(time) {
+  const daysLeft = (Date.parse(time) - Date.parse(document.querySelector("time").dateTime)) / DAY;
+  const day = time.slice(0, 10);
+  if (daysLeft < 0) return state("failed", `${day} (expired)`);
+  return daysLeft < NOTICE_DAYS ? state("warning", day) : day;
+}
+
 /** The figures that a reader looks for first. */
 function pointFigures(group) {
   const figure = (title, value, detail) =>
@@ -72,7 +83,7 @@ function pointFigures(group) {
   const [first, last, gap] = [group.points[0], group.points.at(-1), group.longestGap];
   return element("dl", { class: "figures" },
     figure("Last restore point", last ? minute(last.time) : "none", report.before && `before ${minute(Date.parse(report.before))}`),
-    group.restorableUntil && figure("Restorable until", group.restorableUntil.slice(0, 10), "when a certificate expires"),
+    group.restorableUntil && figure("Restorable until", expiry(group.restorableUntil), "when a certificate expires"),
     first && figure("Restore points", group.points.length.toLocaleString("en"), `since ${dateOf(dayOf(first.time))}`),
     group.points.length > 1 && figure("Longest gap", duration(gap.seconds * 1000), `${gap.from.slice(0, 10)} to ${gap.to.slice(0, 10)}`));
 }
@@ -102,7 +113,7 @@ function dayTable(group, days, caption) {
       element("td", {}, day.status === "none" ? element("span", { class: "quiet" }, day.label) : state(day.status, clock ?? (day.status === "failed" ? "none" : day.label)),
         day.points.length > 1 && element("span", { class: "quiet small" }, ` and ${day.points.length - 1} more`)),
       parts.map((part) => element("td", {}, dayCell(day, day.backups.filter((each) => each.part === part)))),
-      hasEnds && element("td", {}, point?.restorable_until?.slice(0, 10) ?? "–"));
+      hasEnds && element("td", {}, point?.restorable_until ? expiry(point.restorable_until) : "–"));
   };
   return element("div", { class: "scroller", role: "region", tabindex: 0, "aria-label": `${caption} of ${group.title}` },
     element("table", { class: "days" },

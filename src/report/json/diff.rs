@@ -8,8 +8,8 @@ use serde::{Serialize, Serializer};
 use veritar_history::document::Tool;
 use veritar_verify::{Difference, DifferenceCounts, Differences, Property};
 
+use super::JsonLayout;
 use super::member::MemberObject;
-use super::write_json_pretty;
 use crate::diff::{Compared, ComparedSides};
 
 /// The differences between two archives, listings or receipts.
@@ -74,7 +74,7 @@ struct DifferenceObject<'a> {
 ///
 /// # Errors
 /// The output could not be written.
-pub fn write_diff_document(out: &mut dyn Write, sides: &ComparedSides<'_>) -> io::Result<()> {
+pub fn write_diff_document(out: &mut dyn Write, sides: &ComparedSides<'_>, layout: JsonLayout) -> io::Result<()> {
     let differences = if let Compared::Members(differences) = sides.compared { Some(differences) } else { None };
     let document = DiffDocument {
         schema: 1,
@@ -87,8 +87,7 @@ pub fn write_diff_document(out: &mut dyn Write, sides: &ComparedSides<'_>) -> io
         differences,
         unknown: differences,
     };
-    write_json_pretty(out, &document)?;
-    out.write_all(b"\n")
+    layout.write(out, &document)
 }
 
 impl CountsObject {

@@ -7,8 +7,8 @@ use serde::{Serialize, Serializer};
 use veritar_history::document::{TextOrBytes, Tool};
 use veritar_verify::{AbsentFiles, DirectoryCounts, DirectoryDiff, FileDifference};
 
+use super::JsonLayout;
 use super::member::MemberObject;
-use super::write_json_pretty;
 use crate::directory_diff::ComparedDirectory;
 
 /// The comparison of a directory with an archive or listing.
@@ -101,7 +101,11 @@ struct AbsentFilesObject {
 ///
 /// # Errors
 /// The output could not be written.
-pub fn write_directory_diff_document(out: &mut dyn Write, compared: &ComparedDirectory<'_>) -> io::Result<()> {
+pub fn write_directory_diff_document(
+    out: &mut dyn Write,
+    compared: &ComparedDirectory<'_>,
+    layout: JsonLayout,
+) -> io::Result<()> {
     let diff = compared.diff;
     let document = DirectoryDiffDocument {
         schema: 1,
@@ -120,8 +124,7 @@ pub fn write_directory_diff_document(out: &mut dyn Write, compared: &ComparedDir
         counts: CountsObject::of(diff.counts()),
         differences: diff,
     };
-    write_json_pretty(out, &document)?;
-    out.write_all(b"\n")
+    layout.write(out, &document)
 }
 
 impl CountsObject {

@@ -24,4 +24,4 @@ pub use layers::layers_document;
 pub use lines::JsonLines;
 pub(crate) use lines::is_lines;
 pub(crate) use writer::write_for_html;
-pub use writer::{write_json, write_json_pretty};
+pub use writer::{JsonLayout, write_json, write_json_pretty};

@@ -19,6 +19,29 @@ pub fn write_json(out: &mut dyn Write, value: &impl Serialize) -> io::Result<()>
         .map_err(io::Error::from)
 }
 
+/// How a JSON document is spread over lines.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum JsonLayout {
+    /// One value on each line.
+    Indented,
+    /// The whole document on one line, as in JSON Lines.
+    OneLine,
+}
+
+impl JsonLayout {
+    /// Writes `document`, and a line feed after it.
+    ///
+    /// # Errors
+    /// The output could not be written.
+    pub fn write(self, out: &mut dyn Write, document: &impl Serialize) -> io::Result<()> {
+        match self {
+            Self::Indented => write_json_pretty(out, document)?,
+            Self::OneLine => write_json(out, document)?,
+        }
+        out.write_all(b"\n")
+    }
+}
+
 /// Writes `value` indented.
 ///
 /// # Errors

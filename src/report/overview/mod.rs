@@ -16,7 +16,7 @@ use veritar_rule::ARCHIVE_ONLY;
 use veritar_verify::{Outcome, SizedPath};
 
 use crate::cause::deciding_finding;
-use crate::json::write_json_pretty;
+use crate::json::JsonLayout;
 use crate::text::doubting_warning;
 use crate::workflow_commands::listed_name;
 
@@ -277,7 +277,7 @@ fn databases(verified: &Outcome) -> Vec<Database> {
 ///
 /// # Errors
 /// The output could not be written.
-pub fn write_overview_document(out: &mut dyn Write, archives: &[ShownArchive]) -> io::Result<()> {
+pub fn write_overview_document(out: &mut dyn Write, archives: &[ShownArchive], layout: JsonLayout) -> io::Result<()> {
     #[derive(Serialize)]
     struct Document<'a> {
         schema: u32,
@@ -285,6 +285,5 @@ pub fn write_overview_document(out: &mut dyn Write, archives: &[ShownArchive]) -
         archives: &'a [ShownArchive],
     }
 
-    write_json_pretty(out, &Document { schema: 1, tool: Tool::default(), archives })?;
-    writeln!(out)
+    layout.write(out, &Document { schema: 1, tool: Tool::default(), archives })
 }

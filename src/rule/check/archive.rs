@@ -129,10 +129,14 @@ impl Checker<'_> {
             return;
         };
         let duration = parse_duration(&limit.value, DurationKind::Age);
-if let Err(error) = duration {
-    self.problems.invalid_with_help(&limit.span, format!("invalid duration `{}`", limit.value), error.to_string());
-}
-let seconds = duration.ok().and_then(|duration| i64::try_from(duration.as_secs()).ok());
+        if let Err(error) = duration {
+            self.problems.invalid_with_help(
+                &limit.span,
+                format!("invalid duration `{}`", limit.value),
+                error.to_string(),
+            );
+        }
+        let seconds = duration.ok().and_then(|duration| i64::try_from(duration.as_secs()).ok());
         self.set.archive.max_age = seconds.map(|seconds| MaxAge { seconds, time, overrides });
     }
 

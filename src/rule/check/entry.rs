@@ -115,7 +115,8 @@ impl Checker<'_> {
             settings.insert(key.value, values(texts));
         }
 
-        if let Err(message) = (kind.check_settings)(&settings) {
+        let checked = self.expression_budget.charge(kind, &settings).and_then(|()| (kind.check_settings)(&settings));
+        if let Err(message) = checked {
             self.problems.invalid(&name.span, format!("invalid settings for the probe {}: {message}", kind.name));
         }
         Some(name.map(|_| Arc::new(ProbeSpec { kind, settings, max_severity })))

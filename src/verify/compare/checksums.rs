@@ -3,15 +3,16 @@
 //! The names in such a file rarely equal the current path of the archive. They may be relative, come from Windows, or
 //! predate a rename. [`ChecksumScope`] decides how closely a name must match.
 
-use std::collections::{BTreeSet, HashMap};
+use std::collections::BTreeSet;
 use std::ffi::{OsStr, OsString};
+use std::io::{self, Read};
 use std::os::unix::ffi::{OsStrExt as _, OsStringExt as _};
 use std::path::{Component, Path, PathBuf};
 
-use veritar_core::{ChecksumAlgorithm, ChecksumLine, ChecksumLines, ListedFile, composed, decode_text, unix_name};
+use veritar_core::{ChecksumAlgorithm, ChecksumLine, ListLine, ListReader, ListedFile, composed, unix_name};
 
-use super::multiline::joined_entry;
-use super::other_checksum::{Checksum, OtherChecksums};
+use super::checksum_table::{ChecksumTable, Line};
+use super::other_checksum::OtherChecksums;
 use super::{RecordContent, RecordedDigest};
 
 /// The origin of a checksum file, which decides how its file names are compared with the path of the archive.
@@ -30,99 +31,119 @@ pub enum ChecksumScope {
     /// The checksum file of another archive with a shorter name, such as `a.tar.md5` for `a.tar.1`. It is ignored
     /// unless a line has the path of this archive.
     OtherArchive,
+    /// Any small file whose name begins with that of the archive. Only a line with the archive's file name applies.
+    PossibleList,
     /// A file given with `--checksums`. A matching file name is enough, because the list may come from anywhere.
     Given,
-}
-
-/// A line with a digest.
-struct Line {
-    /// The digest, or `None` if the line only names a file.
-    checksum: Option<Checksum>,
-    /// The file name, or `None` if the line has only a digest.
-    name: Option<PathBuf>,
-    /// Whether this is a second spelling of the previous line. A name with backslashes is stored twice: first with
-    /// slashes, as a path from Windows, and then unchanged, because on Unix a backslash can be part of a file name.
-    /// So is a name whose first letter may be the mode of `shasum`.
-    is_second_spelling: bool,
-    is_algorithm_assumed: bool,
 }
 
 /// The lines of a checksum file. A file that lists thousands of archives is parsed once for all of them.
 #[derive(Default)]
 pub struct ChecksumList {
-    lines: Vec<Line>,
-    /// Maps each lower-case file name, without its directories, to the indices of its lines.
-    by_file_name: HashMap<OsString, Vec<usize>>,
-    /// The file names that were truncated or have lost characters.
-    garbled: Vec<Vec<u8>>,
+    lines: ChecksumTable,
+    /// The indices of the lines whose names were truncated or have lost characters.
+    garbled: Vec<usize>,
     /// The number of lines that contain a digest, but have an unknown format.
     unknown_lines: usize,
+    has_zero_bytes: bool,
+    common_directory: Option<OsString>,
 }
 
 impl ChecksumList {
     /// Parses a checksum file.
     pub fn parse(file: &[u8]) -> Self {
-        let text = decode_text(file);
-        let line_end = ChecksumLines::line_end(&text);
         let mut list = Self::default();
-        let mut lines = ChecksumLines::default();
-        let mut unread = text.split(|byte| *byte == line_end).peekable();
-        while let Some(line) = unread.next() {
-            let joined = joined_entry(line, &mut unread);
-            let line = joined.as_deref().unwrap_or(line);
-            match lines.line(line) {
-                ChecksumLine::Blank => {}
-                ChecksumLine::File(file) => list.add(file),
-                ChecksumLine::Invalid => list.unknown_lines += usize::from(has_digest(line)),
-            }
-        }
-        if let ChecksumLine::File(file) = lines.finish() {
-            list.add(file);
-        }
-        list
+        ListReader::read_bytes(file, &mut |line| list.add_line(line));
+        list.finished()
     }
 
-    fn add(&mut self, file: ListedFile) {
+    /// Reads a checksum file that the user has named.
+    ///
+    /// # Errors
+    /// The input cannot be read, has more than `limit` bytes, or has no checksums.
+    pub fn read(input: impl Read, limit: u64) -> io::Result<Self> {
+        let mut list = Self::default();
+        ListReader::read(veritar_io::LimitedReader::new(input, limit), &mut |line| list.add_line(line))?;
+        if list.is_empty() {
+            return Err(io::Error::other(list.reason_for_emptiness()));
+        }
+        Ok(list.finished())
+    }
+
+    fn add_line(&mut self, line: ListLine<'_>) {
+        match line.parsed {
+            ChecksumLine::Blank => {}
+            ChecksumLine::File(file) => self.add(&file),
+            ChecksumLine::Invalid => {
+                self.unknown_lines += usize::from(has_digest(line.text));
+                self.has_zero_bytes |= line.text.contains(&0);
+            }
+        }
+    }
+
+    fn finished(mut self) -> Self {
+        self.lines.sort();
+        self.common_directory = self.find_common_directory().map(OsStr::to_owned);
+        self
+    }
+
+    fn find_common_directory(&self) -> Option<&OsStr> {
+        let mut directories = self.lines.iter().filter(|line| !line.is_second_spelling).map(Line::first_directory);
+        let directory = directories.next()??;
+        directories.all(|other| other == Some(directory)).then_some(directory)
+    }
+
+    fn add(&mut self, file: &ListedFile) {
         // The name gets two spellings, both in the composed form of Unicode (NFC). `written` keeps any backslashes, and
         // `unix` has slashes in their place.
         let written = composed(&file.name);
         let unix = unix_name(&file.name);
         if is_garbled(&unix) {
-            self.garbled.push(unix.to_vec());
+            self.garbled.push(self.lines.len());
         }
 
-        let path = |name: &[u8]| (!name.is_empty()).then(|| PathBuf::from(OsStr::from_bytes(name)));
-        let line = |name: &[u8], is_second_spelling| Line {
-            checksum: file.digest.clone(),
-            name: path(name),
-            is_second_spelling,
-            is_algorithm_assumed: file.is_algorithm_assumed,
+        let mut push = |name: &[u8], is_second_spelling| {
+            self.lines.push(Line {
+                checksum: file.digest.as_ref().map(|(algorithm, digest)| (*algorithm, digest.as_slice())),
+                name: (!name.is_empty()).then(|| Path::new(OsStr::from_bytes(name))),
+                is_second_spelling,
+                is_algorithm_assumed: file.is_algorithm_assumed,
+            });
         };
-        self.add_line(line(&unix, false));
+        push(&unix, false);
         if written != unix {
-            self.add_line(line(&written, true));
+            push(&written, true);
         }
         if let Some(name) = file.name_without_mode() {
-            self.add_line(line(&unix_name(name), true));
+            push(&unix_name(name), true);
         }
-    }
-
-    fn add_line(&mut self, line: Line) {
-        let (path, _) = line.path();
-        if let Some(name) = path.file_name() {
-            self.by_file_name.entry(name.to_ascii_lowercase()).or_default().push(self.lines.len());
-        }
-        self.lines.push(line);
     }
 
     /// Whether the first line leaves its algorithm to be inferred from the length of the digest.
     pub(super) fn is_algorithm_assumed(&self) -> bool {
-        self.lines.first().is_some_and(|line| line.is_algorithm_assumed)
+        self.lines.get(0).is_some_and(|line| line.is_algorithm_assumed)
     }
 
-    /// Returns the listed names without their directories, in lower case.
+    /// Returns the listed names without their directories.
     pub(crate) fn file_names(&self) -> impl Iterator<Item = &[u8]> {
-        self.by_file_name.keys().map(|name| name.as_bytes())
+        self.lines.iter().filter_map(|line| Some(line.name?.file_name()?.as_bytes()))
+    }
+
+    /// Returns the spellings of the name of each listed file.
+    pub(crate) fn listed_names(&self) -> impl Iterator<Item = Vec<&Path>> {
+        let mut lines = self.lines.iter().peekable();
+        std::iter::from_fn(move || {
+            let first = lines.next()?;
+            let others = std::iter::from_fn(|| lines.next_if(|line| line.is_second_spelling));
+            Some(std::iter::once(first).chain(others).filter_map(|line| line.name).collect())
+        })
+    }
+
+    /// Returns the listed names that have the file name of `path`.
+    pub(crate) fn names_like(&self, path: &Path) -> Vec<&Path> {
+        let paths = [path.to_owned()];
+        let lines = self.lines_with_name(&paths).into_iter().filter(|line| line.has_file_name(&paths));
+        lines.filter_map(|line| line.name).collect()
     }
 
     /// Whether some lines may be about files that are not among [`Self::file_names`].
@@ -132,15 +153,21 @@ impl ChecksumList {
 
     /// Whether no line has a digest.
     pub fn is_empty(&self) -> bool {
-        self.lines.is_empty()
+        self.lines.len() == 0
+    }
+
+    fn reason_for_emptiness(&self) -> &'static str {
+        if self.has_zero_bytes {
+            "it has zero bytes and no checksums; if it is in UTF-16, save it as UTF-8"
+        } else {
+            "it has no checksums"
+        }
     }
 
     /// Returns the directory that all names begin with, if there is one. Such a list may have been written from the
     /// parent directory.
     pub fn common_directory(&self) -> Option<&OsStr> {
-        let mut directories = self.lines.iter().filter(|line| !line.is_second_spelling).map(Line::first_directory);
-        let directory = directories.next()??;
-        directories.all(|other| other == Some(directory)).then_some(directory)
+        self.common_directory.as_deref()
     }
 
     /// Looks up the checksums of an archive. `paths` are the absolute spellings of its path, with and without symbolic
@@ -170,8 +197,8 @@ impl ChecksumList {
     /// Handles a list in which no line matches the archive. Returns a reason to think that the list was meant to cover
     /// the archive anyway, such as a garbled name. Returns `None` if the list is clearly about other files.
     fn reason_for_doubt(&self, paths: &[PathBuf]) -> Option<String> {
-        if self.lines.is_empty() {
-            return Some("it has no checksums".to_owned());
+        if self.is_empty() {
+            return Some(self.reason_for_emptiness().to_owned());
         }
         if self.lines.iter().all(|line| line.name.is_none()) {
             return Some("its checksums have no file names; write it again with `sha256sum`".to_owned());
@@ -186,8 +213,9 @@ impl ChecksumList {
                 "the file name in it differs in upper and lower case; write it again with `sha256sum`".to_owned(),
             );
         }
-        let is_possible = |listed: &&Vec<u8>| is_truncated(listed) || paths.iter().any(|path| could_name(listed, path));
-        let name = String::from_utf8_lossy(self.garbled.iter().find(is_possible)?);
+        let mut garbled = self.garbled.iter().filter_map(|index| Some(self.lines.get(*index)?.name?.as_os_str()));
+        let is_possible = |listed: &[u8]| is_truncated(listed) || paths.iter().any(|path| could_name(listed, path));
+        let name = garbled.find(|listed| is_possible(listed.as_bytes()))?.to_string_lossy();
         Some(format!(
             "the file name `{name}` in it is truncated or garbled; write it again with `sha256sum`, or with \
              `Export-Csv -Encoding UTF8`"
@@ -195,19 +223,16 @@ impl ChecksumList {
     }
 
     /// Returns the lines that have the file name of one of these paths, ignoring case.
-    fn lines_with_name(&self, paths: &[PathBuf]) -> Vec<&Line> {
-        let names: BTreeSet<OsString> =
-            paths.iter().filter_map(|path| path.file_name()).map(OsStr::to_ascii_lowercase).collect();
-        let mut indexes: Vec<usize> =
-            names.iter().filter_map(|name| self.by_file_name.get(name)).flatten().copied().collect();
-        indexes.sort_unstable();
+    fn lines_with_name(&self, paths: &[PathBuf]) -> Vec<Line<'_>> {
+        let names = paths.iter().filter_map(|path| path.file_name());
+        let indexes: BTreeSet<usize> = names.flat_map(|name| self.lines.with_file_name(name)).collect();
         indexes.into_iter().filter_map(|index| self.lines.get(index)).collect()
     }
 
     /// Returns the lines that apply to the archive. Looser matches are only tried if the stricter ones find nothing.
-    fn lines_about(&self, paths: &[PathBuf], scope: ChecksumScope) -> Vec<&Line> {
+    fn lines_about(&self, paths: &[PathBuf], scope: ChecksumScope) -> Vec<Line<'_>> {
         let with_name = self.lines_with_name(paths);
-        let select = |is_selected: &dyn Fn(&Line) -> bool| -> Vec<&Line> {
+        let select = |is_selected: &dyn Fn(&Line<'_>) -> bool| -> Vec<Line<'_>> {
             with_name.iter().filter(|line| is_selected(line)).copied().collect()
         };
 
@@ -224,7 +249,7 @@ impl ChecksumList {
             lines = select(&|line| line.matches_without_first_directory(paths));
         }
         let is_for_this_archive = matches!(scope, ChecksumScope::Archive | ChecksumScope::Given);
-        if lines.is_empty() && is_for_this_archive {
+        if lines.is_empty() && (is_for_this_archive || scope == ChecksumScope::PossibleList) {
             lines = select(&|line| line.has_file_name(paths));
         }
         if !lines.is_empty() {
@@ -244,21 +269,21 @@ impl ChecksumList {
 
     /// Whether all lines have the same digest.
     fn has_single_digest(&self) -> bool {
-        self.lines.windows(2).all(|pair| pair[0].checksum == pair[1].checksum)
+        let first = self.lines.get(0).and_then(|line| line.checksum);
+        self.lines.iter().all(|line| line.checksum == first)
     }
 }
 
 /// Selects the checksums with the strongest algorithm among the `lines` about an archive.
-fn other_checksums(lines: &[&Line], paths: &[PathBuf]) -> Option<OtherChecksums> {
-    let checksums = || lines.iter().filter_map(|line| line.checksum.as_ref());
-    let algorithm = checksums().map(|(algorithm, _)| *algorithm).max()?;
-    let digests = checksums().filter(|(own, _)| *own == algorithm).map(|(_, digest)| digest.clone()).collect();
+fn other_checksums(lines: &[Line<'_>], paths: &[PathBuf]) -> Option<OtherChecksums> {
+    let checksums = || lines.iter().filter_map(|line| line.checksum);
+    let algorithm = checksums().map(|(algorithm, _)| algorithm).max()?;
+    let digests = checksums().filter(|(own, _)| *own == algorithm).map(|(_, digest)| digest.to_vec()).collect();
 
     // `md5sum` calls standard input `-`, and OpenSSL calls it `stdin`.
-    let has_name =
-        |line: &Line| line.name.as_deref().is_some_and(|name| !["-", "stdin"].map(Path::new).contains(&name));
+    let has_name = |line: &Line<'_>| line.name.is_some_and(|name| !["-", "stdin"].map(Path::new).contains(&name));
     let has_other_name = lines.iter().all(|line| has_name(line) && !line.has_file_name(paths));
-    let has_algorithm = |line: &&&Line| line.checksum.as_ref().is_some_and(|(own, _)| *own == algorithm);
+    let has_algorithm = |line: &&Line<'_>| line.checksum.is_some_and(|(own, _)| own == algorithm);
     let is_algorithm_assumed = lines.iter().filter(has_algorithm).all(|line| line.is_algorithm_assumed);
     Some(OtherChecksums { algorithm, digests, has_other_name, is_algorithm_assumed })
 }
@@ -293,16 +318,16 @@ fn could_name(listed: &[u8], path: &Path) -> bool {
     Path::new(OsStr::from_bytes(listed)).file_name().map(plain) == path.file_name().map(plain)
 }
 
-impl Line {
+impl<'a> Line<'a> {
     fn digest(&self) -> Option<RecordedDigest> {
-        let Some((ChecksumAlgorithm::Sha256, digest)) = &self.checksum else { return None };
-        let sha256 = digest.as_slice().try_into().ok()?;
+        let Some((ChecksumAlgorithm::Sha256, digest)) = self.checksum else { return None };
+        let sha256 = digest.try_into().ok()?;
         Some(RecordedDigest { sha256: Some(sha256), ..RecordedDigest::default() })
     }
 
     /// Returns the directory that the name begins with, if it is a relative path with a directory.
-    fn first_directory(&self) -> Option<&OsStr> {
-        let mut parts = self.name.as_deref()?.components().filter(|part| *part != Component::CurDir);
+    fn first_directory(self) -> Option<&'a OsStr> {
+        let mut parts = self.name?.components().filter(|part| *part != Component::CurDir);
         match (parts.next(), parts.next()) {
             (Some(Component::Normal(directory)), Some(_)) => Some(directory),
             _ => None,
@@ -341,12 +366,12 @@ impl Line {
 
     /// Whether the name is an absolute path of Unix or of Windows, such as `C:/backups/NAME`.
     fn is_absolute(&self) -> bool {
-        let bytes = self.name.as_deref().map(|name| name.as_os_str().as_bytes());
+        let bytes = self.name.map(|name| name.as_os_str().as_bytes());
         matches!(bytes, Some([b'/', ..] | [b'A'..=b'Z' | b'a'..=b'z', b':', b'/', ..]))
     }
 
     fn has_file_name(&self, paths: &[PathBuf]) -> bool {
-        let name = self.name.as_deref().and_then(Path::file_name);
+        let name = self.name.and_then(Path::file_name);
         name.is_some() && paths.iter().any(|path| path.file_name() == name)
     }
 }

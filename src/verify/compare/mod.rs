@@ -5,11 +5,12 @@
 //! matching digest rules out bit rot. Only a signature also rules out that an attacker replaced both the file and its
 //! digest.
 
+mod checksum_table;
 mod checksums;
 mod content;
 mod listing;
 pub(crate) mod members;
-mod multiline;
+
 mod other_checksum;
 mod receipt;
 
@@ -140,13 +141,17 @@ pub struct Comparison {
 }
 
 impl Record {
-    /// Parses a digest in the form `sha256:HEX`, `blake3:HEX` or `md5:HEX`. Returns `None` for any other text.
+    /// Parses a digest in the form `sha256:HEX`, `blake3:HEX` or `md5:HEX`. Digits alone are a SHA-256, as in checksum
+    /// files. Returns `None` for any other text.
     pub fn from_digest(origin: &str, typed: &str) -> Option<Self> {
-        let (algorithm, digits) = typed.split_once(':')?;
+        let lower_case = typed.trim().to_ascii_lowercase();
+        let (algorithm, digits) = lower_case.split_once(':').unwrap_or(("sha256", &lower_case));
         let digits = digits.as_bytes();
         let unknown = RecordedDigest::default();
         let content = match algorithm {
-            "sha256" => RecordContent::Digests(vec![RecordedDigest { sha256: Some(from_hex(digits)?), ..unknown }]),
+            "sha256" | "sha-256" => {
+                RecordContent::Digests(vec![RecordedDigest { sha256: Some(from_hex(digits)?), ..unknown }])
+            }
             "blake3" => RecordContent::Digests(vec![RecordedDigest { blake3: Some(from_hex(digits)?), ..unknown }]),
             "md5" => RecordContent::OtherChecksums(OtherChecksums {
                 algorithm: ChecksumAlgorithm::Md5,

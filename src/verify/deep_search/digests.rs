@@ -37,7 +37,10 @@ impl FromStr for WantedDigest {
     fn from_str(typed: &str) -> Result<Self, Self::Err> {
         const HELP: &str = "give the hexadecimal digits that sha256sum, sha1sum or md5sum prints";
 
-        let typed = typed.trim().to_ascii_lowercase();
+        // gpg and certutil write a complete digest in groups.
+        let joined: String = typed.split_whitespace().collect();
+        let is_complete = ALGORITHMS.iter().any(|(_, length)| *length == joined.len());
+        let typed = if is_complete { &joined } else { typed.trim() }.to_ascii_lowercase();
         let by_length =
             ALGORITHMS.into_iter().find(|(_, length)| *length == typed.len()).map_or("sha256", |(name, _)| name);
         let (name, digits) = typed.split_once(':').unwrap_or((by_length, &typed));

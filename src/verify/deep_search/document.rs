@@ -5,11 +5,10 @@
 
 use memchr::{memchr2, memmem};
 use regex::bytes::Regex;
-use veritar_core::base_name;
+use veritar_core::{TextDecoder, base_name};
 
 use super::cells::{CellDates, shown_number};
 use super::lines::{LineSearch, MatchingLine};
-use super::text::MarkedText;
 
 const SUFFIXES: &str = "docx docm dotx dotm xlsx xlsm xltx xltm pptx pptm ppsx potx odt ott ods ots odp otp odg";
 
@@ -98,7 +97,7 @@ enum State {
 /// Searches one XML part of a document.
 #[derive(Default)]
 pub(super) struct PartSearch {
-    marked: MarkedText,
+    marked: TextDecoder,
     text: PartText,
     lines: [LineSearch; 3],
 }

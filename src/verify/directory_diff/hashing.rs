@@ -1,20 +1,17 @@
 //! Hashes the files of a directory on several threads, while the walk continues.
 
+use std::collections::VecDeque;
 use std::io::{self, Read as _};
-use std::sync::mpsc::{Receiver, SendError, Sender, SyncSender, channel, sync_channel};
-use std::sync::{Arc, Mutex, PoisonError};
-use std::thread::{Builder, Scope};
+use std::sync::Arc;
+use std::sync::mpsc::{Receiver, Sender, channel};
 
-use veritar_archive::{DiskFile, FileStatus};
-use veritar_core::to_u64;
+use veritar_archive::{DiskFile, FileStatus, WorkerPool};
+use veritar_core::{to_u64, to_usize};
 
 use crate::digest::{DigestHasher, HashAlgorithms};
 use crate::options::Progress;
 
-/// More threads than this would only wait for the disk.
-const MAX_THREADS: usize = 32;
-
-/// The number of files that may wait for a thread. Each of them is open, and many systems allow 1,024 open files.
+/// The number of files that may be queued or in work. Each of them is open, and many systems allow 1,024 open files.
 const QUEUED_FILES: usize = 64;
 
 pub(super) const BUFFER_BYTES: usize = 256 << 10;
@@ -27,91 +24,85 @@ pub(super) enum Hashed {
     Unreadable(io::Error),
 }
 
-struct Job<T> {
-    file: DiskFile,
-    listed: FileStatus,
-    tag: T,
+/// Sends the result of a job when it is dropped, so that even a job that has panicked gives an answer.
+struct Reply<T> {
+    result: Option<(T, Hashed)>,
+    sender: Sender<(T, Hashed)>,
+}
+
+impl<T> Reply<T> {
+    fn send(mut self, hashed: Hashed) {
+        self.result = self.result.take().map(|(tag, _)| (tag, hashed));
+    }
+}
+
+impl<T> Drop for Reply<T> {
+    fn drop(&mut self) {
+        // Without a receiver, the comparison has ended with an error.
+        let _ = self.result.take().map(|result| self.sender.send(result));
+    }
 }
 
 /// Hashes files, and returns each result with the tag of its file. The order of the results is not defined.
-pub(super) struct FileHasher<'a, T> {
-    /// The queue of the threads. It is `None` if files are hashed in the caller's thread.
-    jobs: Option<SyncSender<Job<T>>>,
-    finished: Sender<(T, Hashed)>,
-    results: Receiver<(T, Hashed)>,
-    buffer: Vec<u8>,
-    progress: &'a Progress,
+pub(super) struct FileHasher<T> {
+    /// It is `None` if files are hashed in the caller's thread.
+    workers: Option<WorkerPool>,
+    sender: Sender<(T, Hashed)>,
+    receiver: Receiver<(T, Hashed)>,
+    /// The number of results that have not been received.
+    pending: usize,
+    received: VecDeque<(T, Hashed)>,
+    progress: Arc<Progress>,
 }
 
-impl<'a, T: Send + 'a> FileHasher<'a, T> {
-    pub(super) fn new(scope: &'a Scope<'a, '_>, threads: usize, progress: &'a Progress) -> Self {
-        let (finished, results) = channel();
-        let mut hasher = Self { jobs: None, finished, results, buffer: vec![0; BUFFER_BYTES], progress };
-        if threads <= 1 {
-            return hasher;
-        }
-
-        let (jobs, queue) = sync_channel(QUEUED_FILES);
-        let queue = Arc::new(Mutex::new(queue));
-        for _ in 0..threads.min(MAX_THREADS) {
-            let (queue, finished) = (Arc::clone(&queue), hasher.finished.clone());
-            // If no thread can be started, the queue has no receiver, and `submit` does the work itself.
-            let _ =
-                Builder::new().name("hash".to_owned()).spawn_scoped(scope, move || work(&queue, &finished, progress));
-        }
-        hasher.jobs = Some(jobs);
-        hasher
+impl<T: Send + 'static> FileHasher<T> {
+    pub(super) fn new(threads: usize, progress: &Arc<Progress>) -> Self {
+        let (sender, receiver) = channel();
+        let (workers, progress) = (WorkerPool::new(threads), Arc::clone(progress));
+        Self { workers, sender, receiver, pending: 0, received: VecDeque::new(), progress }
     }
 
     /// Hashes `file`, which had the status `listed` when its directory was listed. Waits if the queue is full.
-    pub(super) fn submit(&mut self, file: DiskFile, listed: FileStatus, tag: T) {
-        let job = Job { file, listed, tag };
-        let queued = match &self.jobs {
-            Some(jobs) => jobs.send(job),
-            None => Err(SendError(job)),
-        };
-        if let Err(SendError(job)) = queued {
-            // Sending cannot fail, because `self` owns the receiver.
-            let _ = self.finished.send(job.run(&mut self.buffer, self.progress));
+    pub(super) fn submit(&mut self, mut file: DiskFile, listed: FileStatus, tag: T) {
+        if self.pending == QUEUED_FILES {
+            self.wait_until(QUEUED_FILES / 2);
         }
+        self.pending += 1;
+        let unfinished = Hashed::Unreadable(io::ErrorKind::Interrupted.into());
+        let reply = Reply { result: Some((tag, unfinished)), sender: self.sender.clone() };
+        let progress = Arc::clone(&self.progress);
+        let job = move || reply.send(hash(&mut file, &listed, &progress).unwrap_or_else(Hashed::Unreadable));
+        match &self.workers {
+            Some(workers) => workers.spawn(job),
+            None => job(),
+        }
+    }
+
+    fn wait_until(&mut self, pending: usize) {
+        self.received.extend(self.receiver.iter().take(self.pending - pending));
+        self.pending = pending;
     }
 
     /// Returns a result, if one is available without waiting.
-    pub(super) fn ready(&self) -> Option<(T, Hashed)> {
-        self.results.try_recv().ok()
+    pub(super) fn ready(&mut self) -> Option<(T, Hashed)> {
+        self.received.pop_front().or_else(|| self.receiver.try_recv().ok().inspect(|_| self.pending -= 1))
     }
 
-    /// Returns all remaining results, each as soon as it is available.
-    pub(super) fn finish(self) -> impl Iterator<Item = (T, Hashed)> + use<T> {
-        self.results.into_iter()
+    /// Returns all remaining results.
+    pub(super) fn finish(mut self) -> impl Iterator<Item = (T, Hashed)> + use<T> {
+        self.wait_until(0);
+        self.received.into_iter()
     }
 }
 
-fn work<T>(queue: &Mutex<Receiver<Job<T>>>, finished: &Sender<(T, Hashed)>, progress: &Progress) {
-    let mut buffer = vec![0; BUFFER_BYTES];
-    loop {
-        let next = queue.lock().unwrap_or_else(PoisonError::into_inner).recv();
-        let Ok(job) = next else { return };
-        if finished.send(job.run(&mut buffer, progress)).is_err() {
-            return;
-        }
+fn hash(file: &mut DiskFile, listed: &FileStatus, progress: &Progress) -> io::Result<Hashed> {
+    let mut buffer = vec![0; to_usize(listed.size).clamp(1, BUFFER_BYTES)];
+    // A file that keeps growing must not be read for ever.
+    let digest = hash_beginning(file, listed.size, &mut buffer, progress);
+    if file.status()? != *listed {
+        return Ok(Hashed::Changed);
     }
-}
-
-impl<T> Job<T> {
-    fn run(mut self, buffer: &mut [u8], progress: &Progress) -> (T, Hashed) {
-        let hashed = self.hash(buffer, progress).unwrap_or_else(Hashed::Unreadable);
-        (self.tag, hashed)
-    }
-
-    fn hash(&mut self, buffer: &mut [u8], progress: &Progress) -> io::Result<Hashed> {
-        // A file that keeps growing must not be read for ever.
-        let digest = hash_beginning(&mut self.file, self.listed.size, buffer, progress);
-        if self.file.status()? != self.listed {
-            return Ok(Hashed::Changed);
-        }
-        digest.map(Hashed::Sha256)
-    }
+    digest.map(Hashed::Sha256)
 }
 
 /// Returns the SHA-256 of the first `bytes` of `file`.

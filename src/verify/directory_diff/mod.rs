@@ -24,6 +24,7 @@ mod walk;
 
 use std::io;
 use std::path::{Path, PathBuf};
+use std::sync::Arc;
 
 use veritar_archive::DiskDirectory;
 use veritar_core::ArchiveCondition;
@@ -64,7 +65,7 @@ pub struct DirectoryOptions<'a> {
     /// The number of threads that hash files. With 1, all work is done in the caller's thread.
     pub threads: usize,
     /// Receives the number of files that were examined, and of bytes that were read.
-    pub progress: &'a Progress,
+    pub progress: &'a Arc<Progress>,
 }
 
 /// The reason why a directory could not be compared.

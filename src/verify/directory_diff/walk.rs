@@ -47,7 +47,7 @@ pub(super) fn walk(
     };
 
     let root = walker.enter_root(root, status, timeline)?;
-    std::thread::scope(|scope| walker.walk_tree(root, FileHasher::new(scope, options.threads, options.progress)))?;
+    walker.walk_tree(root, FileHasher::new(options.threads, options.progress))?;
     walker.add_deleted()?;
     Ok(walker.results)
 }
@@ -111,7 +111,7 @@ struct Walker<'a> {
 }
 
 impl<'a> Walker<'a> {
-    fn walk_tree(&mut self, root: Level, mut hasher: FileHasher<'_, Pair>) -> Result<(), TooManyMembers> {
+    fn walk_tree(&mut self, root: Level, mut hasher: FileHasher<Pair>) -> Result<(), TooManyMembers> {
         let mut levels = vec![root];
         while let Some(level) = levels.last_mut() {
             if let Some(child) = level.children.pop() {
@@ -134,7 +134,7 @@ impl<'a> Walker<'a> {
         &mut self,
         parent: &Level,
         child: &Child,
-        hasher: &mut FileHasher<'_, Pair>,
+        hasher: &mut FileHasher<Pair>,
     ) -> Result<Option<Level>, TooManyMembers> {
         let Some(directory) = &parent.directory else { return Ok(None) };
         let path = joined(&parent.path, &child.name).into_owned();
@@ -335,7 +335,7 @@ impl<'a> Walker<'a> {
         directory: &DiskDirectory,
         child: &Child,
         path: &[u8],
-        hasher: &mut FileHasher<'_, Pair>,
+        hasher: &mut FileHasher<Pair>,
     ) -> Result<(), TooManyMembers> {
         let Child { name, status } = child;
         let found = self.member_at(path);

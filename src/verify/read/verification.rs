@@ -48,7 +48,7 @@ pub(crate) fn read_with_sidecars(
         let destination = archive.survey.destination.clone();
         let mut read = read_without_sidecars(archive, options, secrets)?;
         if let Some(path) = destination.filter(|_| options.rules.iter().any(|set| set.has_own_sidecar_rule())) {
-            read.add_requested_files(&path, options, secrets)?;
+            read.add_requested_files(&path, &crate::FolderChecksums::default(), options, secrets)?;
         }
         return Ok(read);
     };
@@ -66,7 +66,7 @@ pub(crate) fn read_with_sidecars(
     let (split, compared_parts) = (archive.split.clone(), archive.compare_volumes(&options.read)?);
     let mut archive = read_without_sidecars(archive, options, secrets)?;
     archive.read_outcome.add_comparisons(compared_parts);
-    archive.add_requested_files(&path, options, secrets)?;
+    archive.add_requested_files(&path, &directories, options, secrets)?;
     if let Some(evaluator) = archive.verified.as_mut().and_then(|verified| verified.evaluator.as_mut()) {
         // A sidecar file can be a checksum list, too.
         if let Some(second_pass) = archive.second_pass.take() {
@@ -238,6 +238,15 @@ impl VerifyOptions {
 }
 
 impl Outcome {
+    /// Returns the outcome for an archive that does not exist, although `finding` says that it should.
+    #[doc(hidden)]
+    pub fn of_absent(source: String, finding: Finding, options: &VerifyOptions) -> Self {
+        let unread = ReadArchive::default().conclude(&VerifyOptions::default());
+        let mut outcome = Self { source, findings: Vec::new(), rules: Vec::new(), coverage: Vec::new(), ..unread };
+        outcome.add_finding(finding, options);
+        outcome
+    }
+
     /// Adds a finding after the archive has been read. Applies the user's severity to it, and updates the verdict.
     pub fn add_finding(&mut self, finding: Finding, options: &VerifyOptions) {
         let mut relaxed = RelaxedChecks::new(options);

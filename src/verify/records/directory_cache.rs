@@ -10,7 +10,7 @@ use std::path::{Path, PathBuf};
 use std::sync::{Arc, Mutex, PoisonError};
 use std::time::{Duration, Instant, SystemTime};
 
-use veritar_io::{ArchivePath, file_version};
+use veritar_io::{ArchivePath, directory_of, file_version};
 
 use crate::compare::{ChecksumList, ChecksumScope};
 use crate::records::free_lists::{FreeLists, KnownLists};
@@ -33,6 +33,7 @@ pub struct FolderChecksums {
     par2: super::par2_files::Par2Directories,
     siblings: Mutex<Option<Siblings>>,
     pub(super) above: super::lists_above::ListsAbove,
+    pub(crate) shared_files: crate::sidecar::shared_files::SharedFiles,
 }
 
 /// The listing of a directory in an object store, in which the user named only single objects.
@@ -141,13 +142,12 @@ impl FolderChecksums {
     pub fn unusual_names(&self, archive: &ArchivePath) -> Vec<(String, ChecksumScope)> {
         let Some(name) = archive.file_name() else { return Vec::new() };
         let directory = directory_key(archive);
-        let modified = match archive {
-            ArchivePath::File(path) => {
-                std::fs::metadata(directory_of(path)).and_then(|directory| directory.modified()).ok()
-            }
-            ArchivePath::Object(object) if object.is_listed() => None,
-            _ => return Vec::new(),
-        };
+        let is_listed =
+            archive.file().is_some() || matches!(archive, ArchivePath::Object(object) if object.is_listed());
+        if !is_listed {
+            return Vec::new();
+        }
+        let modified = directory_time(archive);
 
         let mut last = self.names.lock().unwrap_or_else(PoisonError::into_inner);
         if let Some(known) = last.as_ref()
@@ -187,8 +187,13 @@ pub(super) fn read_list(path: &ArchivePath) -> io::Result<Option<DatedList>> {
     Ok(Some((modified, Arc::new(ChecksumList::parse(&text)))))
 }
 
+/// Returns the modification time of the directory of `archive`, if it is local.
+pub(crate) fn directory_time(archive: &ArchivePath) -> Option<SystemTime> {
+    std::fs::metadata(directory_of(archive.file()?)).and_then(|directory| directory.modified()).ok()
+}
+
 /// Returns a value that identifies the directory of `archive`.
-fn directory_key(archive: &ArchivePath) -> PathBuf {
+pub(crate) fn directory_key(archive: &ArchivePath) -> PathBuf {
     // The same directory can be given as a relative and as an absolute path.
     if let Some(path) = archive.file()
         && let Ok(directory) = directory_of(path).canonicalize()
@@ -197,10 +202,6 @@ fn directory_key(archive: &ArchivePath) -> PathBuf {
     }
     // Replacing the file name by `x` gives the same key for all files in a directory.
     archive.with_file_name("x").map(|sibling| sibling.name().into()).unwrap_or_default()
-}
-
-fn directory_of(path: &Path) -> &Path {
-    path.parent().filter(|directory| !directory.as_os_str().is_empty()).unwrap_or(Path::new("."))
 }
 
 /// Returns the names of the files in a directory. Subdirectories are omitted, because one could be named like a list.

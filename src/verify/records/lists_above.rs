@@ -36,7 +36,8 @@ impl ListsAbove {
         lists
     }
 
-    fn next_to(&self, file: &ArchivePath) -> Vec<ArchivePath> {
+    /// Returns the lists in the directory that contains `file`.
+    pub(super) fn next_to(&self, file: &ArchivePath) -> Vec<ArchivePath> {
         // Replacing the file name by `x` gives the same key for all files in a directory.
         let Some(key) = file.with_file_name("x") else { return Vec::new() };
         let mut known = self.known.lock().unwrap_or_else(PoisonError::into_inner);

@@ -4,6 +4,7 @@
 //!
 //! A *sidecar file* is a separate file next to the archive.
 
+mod absent;
 mod directory_cache;
 mod free_lists;
 mod lists_above;
@@ -18,19 +19,23 @@ use base64::Engine as _;
 use base64::prelude::BASE64_STANDARD;
 use veritar_core::data_key_name;
 use veritar_history::document::{RECEIPT_SUFFIX, Receipt};
-use veritar_io::{ArchivePath, map_in_parallel};
+use veritar_io::{ArchivePath, directory_of, map_in_parallel};
 use veritar_probe::BackupPart;
 
 use crate::compare::{ChecksumList, ChecksumScope, Record};
 use crate::records::names::{DIRECTORY_CHECKSUMS, RecordKind, SUFFIXES, classify_name, rotated_archive};
 
 pub use directory_cache::FolderChecksums;
+pub(crate) use directory_cache::{directory_key, directory_time};
 pub(crate) use names::split_generation;
 pub use names::{RECORD_BYTES, par2_base};
 pub(crate) use par2_files::{CoveredProperty, Par2Files};
 
 /// Maximum size of a signature file. A larger `NAME.asc` may be a copy of the archive in ASCII armor.
 const SIGNATURE_BYTES: u64 = 1 << 20;
+
+/// A file that only begins with the name of the archive is searched for its checksum up to this size.
+const POSSIBLE_LIST_BYTES: u64 = 64 << 10;
 
 /// The name of the file that lists the members of the archives of a PostgreSQL backup.
 pub(crate) const POSTGRES_MANIFEST: &str = "backup_manifest";
@@ -213,6 +218,7 @@ fn read_files(
     let read = |(path, kind): &(ArchivePath, RecordKind)| {
         let record = match kind {
             RecordKind::Checksums(ChecksumScope::Directory) => read_list(path, &paths, lists?),
+            RecordKind::Checksums(ChecksumScope::PossibleList) => read_possible_list(path, &paths),
             RecordKind::Checksums(ChecksumScope::OtherArchive) => {
                 read_record(path, *kind, &paths, certificates).filter(|(_, record)| record.has_digest())
             }
@@ -291,7 +297,7 @@ fn remove_duplicate_files(files: &mut Vec<(ArchivePath, RecordKind)>) {
 
 /// Resolves the symbolic links in the directory part of `path`. The file itself need not exist.
 pub fn resolved_path(path: &Path) -> Option<PathBuf> {
-    let directory = path.parent().filter(|directory| !directory.as_os_str().is_empty()).unwrap_or(Path::new("."));
+    let directory = directory_of(path);
     Some(directory.canonicalize().ok()?.join(path.file_name()?))
 }
 
@@ -340,6 +346,17 @@ fn read_list(path: &ArchivePath, paths: &[PathBuf], lists: &FolderChecksums) -> 
     let is_usual = path.file_name() == Some(DIRECTORY_CHECKSUMS);
     let may_list_archive = !list.is_empty() && record.has_record();
     if is_usual || may_list_archive { Some((modified, record)) } else { None }
+}
+
+/// Reads a file that may be anything, so it is ignored unless it has a digest of the archive.
+fn read_possible_list(path: &ArchivePath, paths: &[PathBuf]) -> Option<DatedRecord> {
+    if path.bytes().is_some_and(|bytes| bytes > POSSIBLE_LIST_BYTES) {
+        return None;
+    }
+    let (modified, bytes) = path.read_if_exists(POSSIBLE_LIST_BYTES).ok()??;
+    let list = ChecksumList::parse(&zeroize::Zeroizing::new(bytes));
+    let record = Record::from_checksums(&path.name(), &list, paths, ChecksumScope::PossibleList);
+    record.has_digest().then_some((modified, record))
 }
 
 /// Reads a sidecar file that describes only one archive, which is known by `paths`.

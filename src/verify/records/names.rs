@@ -5,10 +5,15 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use veritar_core::DATA_KEY_SUFFIX;
 use veritar_history::document::RECEIPT_SUFFIX;
 
 use super::free_lists::COMPARED_LISTS;
 use crate::compare::ChecksumScope;
+use crate::search::{HOLD_SUFFIX, has_archive_suffix};
+
+/// At most this many files that begin with the name of an archive are searched for its checksum.
+const MAX_POSSIBLE_LISTS: usize = 16;
 
 /// Maximum size of a receipt or checksum file.
 pub const RECORD_BYTES: u64 = 64 << 20;
@@ -122,6 +127,16 @@ fn is_volume_part(part: &str) -> bool {
     word.eq_ignore_ascii_case("vol") && is_number(first) && is_number(count)
 }
 
+/// Returns the starts of `name` that may be the archive that it is about, such as `a.tar` for `a.tar-CHECKSUM`.
+fn possibly_described(name: &str) -> impl Iterator<Item = &str> {
+    let has_other_role = classify_name(name).is_some()
+        || par2_base(name).is_some()
+        || has_archive_suffix(name)
+        || [DATA_KEY_SUFFIX, HOLD_SUFFIX, "-wal", "-shm", "-journal"].iter().any(|suffix| name.ends_with(suffix));
+    let separators = name.match_indices(|letter: char| !letter.is_alphanumeric());
+    separators.filter(move |_| !has_other_role).filter_map(|(end, _)| name.get(..end))
+}
+
 /// The checksum files in a directory that have unusual names.
 #[derive(Debug, Default)]
 pub(super) struct UnusualNames {
@@ -142,7 +157,15 @@ impl UnusualNames {
                 found.by_archive.entry(archive).or_default().push((name.clone(), ChecksumScope::Archive));
                 continue;
             }
-            let Some((RecordKind::Checksums(scope), archive)) = classify_name(name) else { continue };
+            let Some((RecordKind::Checksums(scope), archive)) = classify_name(name) else {
+                for archive in possibly_described(name).filter(|archive| names.contains(*archive)) {
+                    let files = found.by_archive.entry(archive.to_owned()).or_default();
+                    if files.len() < MAX_POSSIBLE_LISTS {
+                        files.push((name.clone(), ChecksumScope::PossibleList));
+                    }
+                }
+                continue;
+            };
             let prefix = format!("{archive}.");
             let mut same_prefix = names.range(prefix.clone()..).take_while(|other| other.starts_with(&prefix));
             if archive.is_empty() && is_dated_list(name) {
@@ -176,6 +199,9 @@ impl UnusualNames {
         let mut files = Vec::new();
         for key in stems.chain([archive]) {
             for (name, scope) in self.by_archive.get(key).into_iter().flatten() {
+                if *scope == ChecksumScope::PossibleList && key != archive {
+                    continue;
+                }
                 let is_of_other_archive = *scope == ChecksumScope::Archive && key != archive;
                 files.push((name.clone(), if is_of_other_archive { ChecksumScope::OtherArchive } else { *scope }));
             }

@@ -87,7 +87,9 @@ pub fn assess_members(
     let input = &*archive.content.bytes;
     let mut proof = archive.content.proof.clone();
     let (outcome, lists) = walk_content(archive, ListCollector::new(&proof), options)?;
-    let lists_in_archive = lists.map(|lists| lists.found).unwrap_or_default();
+    let (found, paths) = lists.map(|lists| (lists.found, lists.paths)).unwrap_or_default();
+    let (expected, lists_in_archive) = (&*expected.matched_with(&paths), found.matched_with(&paths));
+    drop(paths);
     let was_salvaged = has_finding(&outcome, &[&code::SALVAGE_UNPROVED]);
     if was_salvaged {
         // An earlier repair has put new checksums around members that may be wrong, so those checksums prove nothing.

@@ -4,16 +4,18 @@
 //! archive, and the paths of blobs. A *blob* is a part of a container image, and is named after the digest of its
 //! content.
 
-use std::collections::BTreeMap;
+use std::borrow::Cow;
+use std::collections::{BTreeMap, HashSet};
+use std::io::{BufReader, Read};
 use std::ops::ControlFlow;
 
 use veritar_archive::{MemberAction, Segment, Sink};
 use veritar_core::{
-    ChecksumAlgorithm, ChecksumLine, ChecksumLines, Condition, Entry, ListedFile, bytes_from_hex, decode_text,
-    normalized, parent_path,
+    ChecksumAlgorithm, ChecksumLine, Condition, Entry, EntryKind, ListLine, ListReader, ListedFile, NameMapping,
+    bytes_from_hex, common_directory, normalized, parent_path, text_reader,
 };
 use veritar_envelope::Proof;
-use veritar_io::Chunk;
+use veritar_io::{Chunk, LimitedReader};
 
 use super::segment_kind;
 use crate::compare::{ListingError, is_jsonl, read_jsonl};
@@ -21,11 +23,41 @@ use crate::compare::{ListingError, is_jsonl, read_jsonl};
 /// The maximum total size of the checksum lists that are read from one archive.
 const MAX_LISTS_BYTES: u64 = 64 << 20;
 
+/// The format of a listing is recognised by this many bytes.
+const HEAD_BYTES: u64 = 64 << 10;
+
 pub(super) type Digest = (ChecksumAlgorithm, Vec<u8>);
 
-/// The members that an archive should have, by their normalised paths.
+/// The members that an archive should have.
 #[derive(Debug, Clone, Default)]
-pub struct ExpectedMembers(BTreeMap<Vec<u8>, Expected>);
+pub struct ExpectedMembers {
+    /// The members by their normalised paths.
+    members: BTreeMap<Vec<u8>, Expected>,
+    /// The lists whose names have not been matched with the members of an archive yet.
+    lists: Vec<UnmatchedList>,
+}
+
+#[derive(Debug, Clone)]
+struct UnmatchedList {
+    /// The directory of the list, or `None` if it is not a member of the archive.
+    directory: Option<Vec<u8>>,
+    files: Vec<(Vec<u8>, Digest)>,
+    condition: Condition,
+}
+
+impl UnmatchedList {
+    fn new(directory: Option<Vec<u8>>) -> Self {
+        Self { directory, files: Vec::new(), condition: Condition::Proved }
+    }
+
+    fn add_line(&mut self, line: ListLine<'_>) {
+        if let ChecksumLine::File(ListedFile { name, digest: Some(digest), .. }) = line.parsed
+            && !name.is_empty()
+        {
+            self.files.push((name, digest));
+        }
+    }
+}
 
 /// The properties that a list states for one member.
 #[derive(Debug, Clone)]
@@ -62,64 +94,80 @@ impl ExpectedMembers {
     /// Whether no members are expected.
     #[must_use]
     pub fn is_empty(&self) -> bool {
-        self.0.is_empty()
+        self.members.is_empty() && self.lists.is_empty()
     }
 
     /// Adds a listing that `veritar list --format jsonl` wrote, or a checksum list.
     ///
     /// # Errors
-    /// Fails if `listing` has neither format.
-    pub fn add_listing(&mut self, listing: &[u8]) -> Result<(), ListingError> {
-        if !is_jsonl(listing) {
-            let count = self.add_checksums(listing, b"", Condition::Proved);
-            if count == 0 {
-                let reason = "it is neither a JSON object nor a checksum with a name".to_owned();
+    /// Fails if `listing` cannot be read, has more than `limit` bytes, or has neither format.
+    pub fn add_listing(&mut self, listing: impl Read, limit: u64) -> Result<(), ListingError> {
+        let mut text = text_reader(LimitedReader::new(listing, limit));
+        let mut head = Vec::new();
+        text.by_ref().take(HEAD_BYTES).read_to_end(&mut head)?;
+        let listing = BufReader::new(head.chain(text));
+
+        if !is_jsonl(&head) {
+            let mut list = UnmatchedList::new(None);
+            ListReader::read(listing, &mut |line| list.add_line(line))?;
+            if list.files.is_empty() {
+                let reason = "it is neither a JSON object nor a checksum with a name, in UTF-8".to_owned();
                 return Err(ListingError::Line { line: 1, reason });
             }
+            self.lists.push(list);
             return Ok(());
         }
 
         read_jsonl(listing, |entry, digests| {
             let path = normalized(entry.path).into_owned();
             // A listing without digests must not erase a digest from an earlier list.
-            let (digest, list_condition) = match (digests.sha256, self.0.remove(&path)) {
+            let (digest, list_condition) = match (digests.sha256, self.members.remove(&path)) {
                 (Some(digest), _) => (Some((ChecksumAlgorithm::Sha256, digest.to_vec())), Condition::Proved),
                 (None, Some(earlier)) => (earlier.digest, earlier.list_condition),
                 (None, None) => (None, Condition::Proved),
             };
             let mtime = Some(entry.mtime.seconds);
-            self.0.insert(path, Expected { digest, link: entry.link.to_vec(), mtime, list_condition });
+            self.members.insert(path, Expected { digest, link: entry.link.to_vec(), mtime, list_condition });
             ControlFlow::Continue(())
         })?;
         Ok(())
     }
 
     pub(super) fn get(&self, normalized_path: &[u8]) -> Option<&Expected> {
-        self.0.get(normalized_path)
+        self.members.get(normalized_path)
     }
 
     pub(super) fn paths(&self) -> impl Iterator<Item = &Vec<u8>> {
-        self.0.keys()
+        self.members.keys()
     }
 
-    /// Adds a checksum list whose names are relative to `directory`, and returns the number of files that it lists. A
-    /// member that already has a digest keeps it. The list may be in UTF-16 or have a byte order mark, as on Windows.
-    fn add_checksums(&mut self, list: &[u8], directory: &[u8], list_condition: Condition) -> usize {
-        let mut lines = ChecksumLines::default();
-        let mut count = 0;
-        let text = decode_text(list);
-        let line_end = ChecksumLines::line_end(&text);
-        for line in text.split(|byte| *byte == line_end) {
-            if let ChecksumLine::File(ListedFile { name, digest: Some(digest), .. }) = lines.line(line)
-                && !name.is_empty()
-            {
-                let path = normalized(&[directory, b"/", &name].concat()).into_owned();
-                let known = self.0.entry(path).or_insert_with(|| Expected::with_digest(digest.clone(), list_condition));
-                known.digest.get_or_insert(digest);
-                count += 1;
+    /// Matches the names in the checksum lists with the `paths` of the members. A member that already has a digest
+    /// keeps it.
+    pub(super) fn matched_with(&self, paths: &HashSet<Vec<u8>>) -> Cow<'_, Self> {
+        if self.lists.is_empty() {
+            return Cow::Borrowed(self);
+        }
+        let exists = |path: &[u8]| paths.contains(path);
+        let top_directory = common_directory(paths.iter());
+
+        let mut members = self.members.clone();
+        for list in &self.lists {
+            let directory = list.directory.as_deref().unwrap_or_default();
+            // A list in the archive may have been written further up, and the user's list in the packed directory.
+            let deepest = list.directory.as_deref().unwrap_or(&top_directory);
+            let others = memchr::memrchr_iter(b'/', deepest).map(|slash| &deepest[..slash]).chain([&[][..]]);
+            let mapping = NameMapping::find(directory, others, || list.files.iter().map(|(name, _)| name), &exists);
+            // An unrelated member may have the same name, so a list that nobody has chosen cannot show damage there.
+            let is_guess = mapping.is_moved() && list.directory.is_some();
+            let condition = if is_guess { list.condition.max(Condition::Unproved) } else { list.condition };
+
+            for (name, digest) in &list.files {
+                let path = mapping.path(name, &exists).unwrap_or_else(|| normalized(name).into_owned());
+                let known = members.entry(path).or_insert_with(|| Expected::with_digest(digest.clone(), condition));
+                known.digest.get_or_insert_with(|| digest.clone());
             }
         }
-        count
+        Cow::Owned(Self { members, lists: Vec::new() })
     }
 }
 
@@ -127,27 +175,25 @@ impl ExpectedMembers {
 pub(super) struct ListCollector<'a> {
     proof: &'a Proof,
     pub(super) found: ExpectedMembers,
-    current: Option<OpenList>,
+    /// The normalised paths of all members except directories.
+    pub(super) paths: HashSet<Vec<u8>>,
+    current: Option<(ListReader, UnmatchedList)>,
     /// The total size of the lists that were read so far.
     bytes: u64,
 }
 
-/// A checksum list that is being read.
-struct OpenList {
-    directory: Vec<u8>,
-    content: Vec<u8>,
-    condition: Condition,
-}
-
 impl<'a> ListCollector<'a> {
     pub(super) fn new(proof: &'a Proof) -> Self {
-        Self { proof, found: ExpectedMembers::default(), current: None, bytes: 0 }
+        Self { proof, found: ExpectedMembers::default(), paths: HashSet::new(), current: None, bytes: 0 }
     }
 }
 
 impl Sink for ListCollector<'_> {
     fn entry(&mut self, entry: &Entry<'_>) -> MemberAction {
         let path = normalized(entry.path);
+        if entry.kind != EntryKind::Directory {
+            self.paths.insert(path.to_vec());
+        }
         let directory = parent_path(&path);
         let name = String::from_utf8_lossy(&path[directory.len()..]).to_ascii_lowercase();
         let is_named_like_list = ["sum", "md5", "sha1", "sha256", "sha512"].iter().any(|word| name.contains(word));
@@ -157,21 +203,20 @@ impl Sink for ListCollector<'_> {
             return MemberAction::Skip;
         }
         self.bytes += entry.size;
-        self.current =
-            Some(OpenList { directory: directory.to_vec(), content: Vec::new(), condition: Condition::Proved });
+        self.current = Some((ListReader::default(), UnmatchedList::new(Some(directory.to_vec()))));
         MemberAction::Read
     }
 
     fn data(&mut self, chunk: &Chunk) -> ControlFlow<()> {
-        if let Some(list) = &mut self.current {
-            list.content.extend_from_slice(&chunk.bytes);
+        if let Some((reader, list)) = &mut self.current {
+            reader.update(&chunk.bytes, &mut |line| list.add_line(line));
         }
         ControlFlow::Continue(())
     }
 
     fn segment(&mut self, segment: &Segment) {
         if segment.kind == segment_kind::PAYLOAD
-            && let Some(list) = &mut self.current
+            && let Some((_, list)) = &mut self.current
         {
             let range = segment.offset..segment.offset + segment.bytes;
             list.condition = list.condition.max(self.proof.condition(&range));
@@ -179,31 +224,10 @@ impl Sink for ListCollector<'_> {
     }
 
     fn end(&mut self, _: bool) -> ControlFlow<()> {
-        if let Some(list) = self.current.take() {
-            self.found.add_checksums(&list.content, &list.directory, list.condition);
+        if let Some((reader, mut list)) = self.current.take() {
+            reader.finish(&mut |line| list.add_line(line));
+            self.found.lists.push(list);
         }
         ControlFlow::Continue(())
-    }
-}
-
-#[cfg(test)]
-mod tests {
-    use veritar_core::EntryKind;
-
-    use super::*;
-
-    #[test]
-    fn a_list_in_the_archive_may_have_a_windows_encoding() {
-        let text = format!("\u{feff}{}  file\r\n", "ab".repeat(32));
-        let utf_16: Vec<u8> = text.encode_utf16().flat_map(u16::to_le_bytes).collect();
-        for content in [text.into_bytes(), utf_16] {
-            let proof = Proof::default();
-            let mut collector = ListCollector::new(&proof);
-            let _ = collector.entry(&Entry::new(b"data/SHA256SUMS", EntryKind::File));
-            collector.current.as_mut().unwrap().content = content;
-            let _ = collector.end(true);
-            let expected = collector.found.get(b"data/file").unwrap();
-            assert_eq!(expected.digest, Some((ChecksumAlgorithm::Sha256, vec![0xab; 32])));
-        }
     }
 }

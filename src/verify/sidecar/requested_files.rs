@@ -5,11 +5,12 @@ use std::io;
 use veritar_core::code::{self, Code};
 use veritar_core::{Finding, Location, SecretProvider};
 use veritar_history::RequestedFiles;
-use veritar_io::{ArchivePath, hash_file_times_if_exists};
+use veritar_io::ArchivePath;
 use veritar_rule::{RuleEvaluator, SidecarPatterns};
 
 use crate::error::Error;
 use crate::options::VerifyOptions;
+use crate::records::FolderChecksums;
 use crate::verdict::conclusion::ReadArchive;
 use crate::verifier::SidecarVerifier;
 
@@ -33,30 +34,12 @@ const LOGS: [(&str, &Code, &str); 2] = [
 ///
 /// # Errors
 /// The directory cannot be listed.
-pub fn requested_files_version(archive: &ArchivePath, patterns: &[String]) -> io::Result<String> {
-    let mut hasher = blake3::Hasher::new();
-    for name in matching_names(archive, &SidecarPatterns::from_texts(patterns))? {
-        hasher.update(name.as_bytes()).update(b"/");
-        match archive.with_file_name(&name) {
-            Some(ArchivePath::File(file)) => hash_file_times_if_exists(&mut hasher, &file),
-            Some(ArchivePath::Object(object)) => {
-                hasher.update(object.find().map(|info| info.version_text()).unwrap_or_default().as_bytes());
-            }
-            _ => {}
-        }
-    }
-    Ok(hasher.finalize().to_string())
-}
-
-/// Returns the names that the files of `patterns` may have. The directory is only listed for a pattern with wildcards.
-fn matching_names(archive: &ArchivePath, patterns: &SidecarPatterns) -> io::Result<Vec<String>> {
-    if let Some(names) = patterns.names() {
-        return Ok(names.into_iter().map(|name| String::from_utf8_lossy(name).into_owned()).collect());
-    }
-    let mut names = archive.sibling_names()?;
-    names.retain(|name| patterns.contains(name.as_bytes()));
-    names.sort();
-    Ok(names)
+pub fn requested_files_version(
+    archive: &ArchivePath,
+    patterns: &[String],
+    known: &FolderChecksums,
+) -> io::Result<String> {
+    Ok(known.shared_files.find(archive, &SidecarPatterns::from_texts(patterns))?.version.clone())
 }
 
 /// Returns the name of the file that the rules know by `path`.
@@ -76,6 +59,7 @@ impl ReadArchive {
     pub(crate) fn add_requested_files(
         &mut self,
         archive: &ArchivePath,
+        known: &FolderChecksums,
         options: &VerifyOptions,
         secrets: &mut dyn SecretProvider,
     ) -> Result<(), Error> {
@@ -86,23 +70,31 @@ impl ReadArchive {
         if patterns.is_empty() {
             return Ok(());
         }
-        // The version is taken first, so that a later change makes the result outdated.
-        let version = requested_files_version(archive, &patterns).unwrap_or_default();
+        // If the directory cannot be listed, the rules report their files as missing.
+        let found = known.shared_files.find(archive, &wanted).ok();
+        let version = found.as_ref().map(|found| found.version.clone()).unwrap_or_default();
         self.requested_files = Some(RequestedFiles { patterns, version });
 
         let mut files = Vec::new();
-        // If the directory cannot be listed, the rules report their files as missing.
-        for path in matching_names(archive, &wanted).unwrap_or_default() {
-            let file = archive.with_file_name(&file_name(&path, archive, evaluator));
-            files.extend(file.filter(|file| file.exists() && file.can_be_read_again()).map(|file| (file, path)));
+        for (path, checked) in found.iter().flat_map(|found| &found.files) {
+            let file = archive.with_file_name(&file_name(path, archive, evaluator));
+            let is_readable =
+                |file: &ArchivePath| checked.get().is_some() || (file.exists() && file.can_be_read_again());
+            files.extend(file.filter(is_readable).map(|file| (file, path, checked)));
         }
         let Some(evaluator) = verified.evaluator.take_if(|_| !files.is_empty()) else { return Ok(()) };
 
         let mut verifier = SidecarVerifier::new(evaluator, options, secrets);
-        for (file, path) in files {
+        let mut newly_checked = Vec::new();
+        for (file, path, checked) in files {
             let kind_of_log = LOGS.iter().find(|(suffix, ..)| path.ends_with(suffix));
             let input_error = |error| Error::Input { archive: file.name(), error };
-            let log = verifier.add(&file, path.as_bytes(), kind_of_log.is_some()).map_err(input_error)?;
+            // Which file a log is can depend on the archive.
+            if checked.get().is_none() && kind_of_log.is_none() {
+                newly_checked.push((verifier.next_key(), checked));
+            }
+            let log =
+                verifier.add(&file, path.as_bytes(), kind_of_log.is_some(), checked.get()).map_err(input_error)?;
             let (Some(log), Some((suffix, code, message))) = (log, kind_of_log) else { continue };
             if log.has_changes {
                 self.sidecar_findings.push(Finding::new(code, Location::whole(), *message));
@@ -110,7 +102,13 @@ impl ReadArchive {
                 self.has_write_ahead_log |= *suffix == WRITE_AHEAD_LOG && file.bytes().is_some_and(|bytes| bytes > 0);
             }
         }
-        verified.evaluator = verifier.finish()?;
+        let (evaluator, mut results) = verifier.finish()?;
+        verified.evaluator = evaluator;
+        for (key, checked) in newly_checked {
+            if let Some(result) = results.remove(&key) {
+                checked.get_or_init(|| result);
+            }
+        }
         Ok(())
     }
 }

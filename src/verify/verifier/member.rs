@@ -78,6 +78,16 @@ impl Verifier<'_> {
             return;
         }
 
+        if is_deleted_directory(entry, self.is_by_duplicity()) {
+            self.evaluator.entry(&as_directory(entry));
+        } else {
+            self.evaluator.entry(entry);
+        }
+        self.begin_checks(entry, start);
+    }
+
+    /// Continues with a member that the rules have seen.
+    pub(super) fn begin_checks(&mut self, entry: &Entry<'_>, start: &MemberStart) {
         self.add_header(entry);
         self.select_checks(entry, start);
         if !start.bytes.is_empty() {
@@ -86,11 +96,6 @@ impl Verifier<'_> {
     }
 
     fn add_header(&mut self, entry: &Entry<'_>) {
-        if is_deleted_directory(entry, self.is_by_duplicity()) {
-            self.evaluator.entry(&as_directory(entry));
-        } else {
-            self.evaluator.entry(entry);
-        }
         self.verified.facts.add_entry(entry);
         if let Some(survey) = &mut self.verified.survey {
             survey.entry(entry);

@@ -221,7 +221,11 @@ impl Verifier<'_> {
 
     fn add_probed(&mut self, ProbedMember { path, offset, results }: ProbedMember) {
         for (request, result) in results {
-            self.evaluator.add_probe_result(&request, &path, offset, &Arc::new(result));
+            let result = Arc::new(result);
+            self.evaluator.add_probe_result(&request, &path, offset, &result);
+            if let Some(sidecar) = self.checked_sidecars.get_mut(&offset) {
+                sidecar.probes.push((request, result));
+            }
         }
     }
 }

@@ -1,14 +1,18 @@
 //! Passes the sidecar files that the rules ask for through the checks of members.
 //!
-//! Only the state of the rules is kept, so these files change no digest, count or census of the archive.
+//! Only the state of the rules is kept, so these files change no digest, count or census of the archive. The results of
+//! the checks are kept too, so that a file is read once for all archives of its directory.
 
+use std::collections::HashMap;
 use std::io::{self, Read as _};
+use std::sync::{Arc, LazyLock};
 
 use bytes::Bytes;
 use veritar_archive::{FileStatus, OwnerNames};
 use veritar_core::{Entry, EntryKind, SecretProvider, to_u64, to_usize};
 use veritar_io::{ArchivePath, CHUNK_BYTES};
-use veritar_rule::{RuleEvaluator, StoredMetadata};
+use veritar_probe::{CheckedContent, ProbeResult};
+use veritar_rule::{ProbeRequest, RuleEvaluator, StoredMetadata};
 
 use super::Verifier;
 use super::member::MemberStart;
@@ -22,10 +26,27 @@ pub(crate) struct SidecarLog {
     pub(crate) has_changes: bool,
 }
 
+/// All that the rules learn about a sidecar file.
+#[derive(Default)]
+pub(crate) struct CheckedSidecar {
+    size: u64,
+    /// Only a local file has a mode and an owner.
+    status: Option<Ownership>,
+    pub(super) probes: Vec<(ProbeRequest, Arc<ProbeResult>)>,
+    pub(super) content: Option<CheckedContent>,
+}
+
+#[derive(Clone, Copy)]
+struct Ownership {
+    mode: u32,
+    uid: u32,
+    gid: u32,
+}
+
 pub(crate) struct SidecarVerifier<'s> {
     verifier: Verifier<'s>,
     next_offset: u64,
-    owners: OwnerNames,
+    owners: LazyLock<OwnerNames>,
 }
 
 impl<'s> SidecarVerifier<'s> {
@@ -39,31 +60,47 @@ impl<'s> SidecarVerifier<'s> {
         (options.read.hashes, options.read.blobs) = (HashAlgorithms::NONE, false);
         let mut verifier = Verifier::without_reader(evaluator, &options, options.read.limits.clone(), secrets);
         verifier.secret_members.is_skipped = true;
-        Self { verifier, next_offset, owners: OwnerNames::read() }
+        Self { verifier, next_offset, owners: LazyLock::new(OwnerNames::read) }
     }
 
-    /// Checks `file`, which the rules know by `path`. Returns the result for a log, if it `is_log`.
-    pub(crate) fn add(&mut self, file: &ArchivePath, path: &[u8], is_log: bool) -> io::Result<Option<SidecarLog>> {
-        let size = match file {
-            ArchivePath::Object(object) => object.find().map(|info| info.bytes),
-            _ => file.bytes(),
+    /// Returns the key under which [`Self::finish`] has the results of the next file.
+    pub(crate) fn next_key(&self) -> u64 {
+        self.next_offset
+    }
+
+    /// Checks `file`, which the rules know by `path`. It is not read if an `earlier` check has run the same probes.
+    /// Returns the result for a log, if it `is_log`.
+    pub(crate) fn add(
+        &mut self,
+        file: &ArchivePath,
+        path: &[u8],
+        is_log: bool,
+        earlier: Option<&CheckedSidecar>,
+    ) -> io::Result<Option<SidecarLog>> {
+        let (size, status) = match earlier {
+            Some(earlier) => (earlier.size, earlier.status),
+            None => size_and_status(file)?,
         };
-        let size = size.ok_or(io::ErrorKind::NotFound)?;
-        let mut entry =
-            Entry { size, stored_size: size, offset: self.next_offset, mode: 0, ..Entry::new(path, EntryKind::File) };
+        let offset = self.next_offset;
         self.next_offset += 1;
-        let mut stored = StoredMetadata::Absent;
-        if let Some(local) = file.file() {
-            let FileStatus { mode, uid, gid, .. } = FileStatus::at(&local.canonicalize()?)?;
+        let mut entry = Entry { size, stored_size: size, offset, mode: 0, ..Entry::new(path, EntryKind::File) };
+        if let Some(Ownership { mode, uid, gid }) = status {
             let (uname, gname) = (self.owners.user(uid), self.owners.group(gid));
             entry = Entry { mode, uid: uid.into(), gid: gid.into(), uname, gname, ..entry };
-            stored = StoredMetadata::Complete;
         }
 
         let verifier = &mut self.verifier;
+        let stored = if status.is_some() { StoredMetadata::Complete } else { StoredMetadata::Absent };
         verifier.evaluator.set_stored_metadata(stored);
+        verifier.evaluator.entry(&entry);
+        if let Some(earlier) = earlier.filter(|earlier| !is_log && earlier.answers(&verifier.evaluator)) {
+            earlier.replay(&mut verifier.evaluator, path, offset);
+            return Ok(None);
+        }
+
         verifier.sidecar_log = is_log.then(SidecarLog::default);
-        verifier.begin(&entry, None, &MemberStart::default());
+        verifier.checked_sidecars.insert(offset, CheckedSidecar { size, status, ..CheckedSidecar::default() });
+        verifier.begin_checks(&entry, &MemberStart::default());
         let mut content = file.reader()?.take(size);
         while content.limit() > 0 {
             let mut chunk = Vec::with_capacity(to_usize(content.limit()).min(CHUNK_BYTES));
@@ -76,7 +113,40 @@ impl<'s> SidecarVerifier<'s> {
         Ok(verifier.sidecar_log.take())
     }
 
-    pub(crate) fn finish(self) -> Result<Option<RuleEvaluator>, Error> {
-        Ok(self.verifier.finish()?.evaluator)
+    /// Returns the rules, and the results of the files that were read.
+    pub(crate) fn finish(mut self) -> Result<(Option<RuleEvaluator>, HashMap<u64, CheckedSidecar>), Error> {
+        self.verifier.finish_jobs();
+        self.verifier.finish_queue()?;
+        let checked = std::mem::take(&mut self.verifier.checked_sidecars);
+        Ok((self.verifier.finish()?.evaluator, checked))
+    }
+}
+
+fn size_and_status(file: &ArchivePath) -> io::Result<(u64, Option<Ownership>)> {
+    let size = match file {
+        ArchivePath::Object(object) => object.find().map(|info| info.bytes),
+        _ => file.bytes(),
+    };
+    let size = size.ok_or(io::ErrorKind::NotFound)?;
+    let Some(local) = file.file() else { return Ok((size, None)) };
+    let FileStatus { mode, uid, gid, .. } = FileStatus::at(&local.canonicalize()?)?;
+    Ok((size, Some(Ownership { mode, uid, gid })))
+}
+
+impl CheckedSidecar {
+    /// Whether the rules ask for exactly the probes that have run.
+    fn answers(&self, evaluator: &RuleEvaluator) -> bool {
+        let mut earlier = self.probes.iter().map(|(request, _)| request);
+        let is_next = |request: &ProbeRequest| earlier.next().is_some_and(|earlier| earlier.is_same(request));
+        evaluator.probe_requests().all(is_next) && earlier.next().is_none()
+    }
+
+    fn replay(&self, evaluator: &mut RuleEvaluator, path: &[u8], offset: u64) {
+        if let Some(content) = &self.content {
+            evaluator.add_content_result(path, offset, evaluator.claims(), content.clone());
+        }
+        for (request, (_, result)) in evaluator.take_probe_requests().iter().zip(&self.probes) {
+            evaluator.add_probe_result(request, path, offset, result);
+        }
     }
 }

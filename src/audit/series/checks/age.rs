@@ -71,7 +71,12 @@ impl Checks<'_> {
         if self.is_dated_by_content(newest, made) {
             too_old.message += DATED_BY_CONTENT;
         }
-        let too_old = self.offer_to_ignore(too_old);
+        let too_old = if self.options.before.is_some() {
+            too_old
+                .with_fix("Use `--max-age` to accept a restore point that is this long before the time of `--before`.")
+        } else {
+            self.offer_to_ignore(too_old)
+        };
         self.add(SeriesFinding { pause_start: newest.start(), ..too_old.into() }).then_some(Recent)
     }
 
@@ -82,7 +87,9 @@ impl Checks<'_> {
     }
 
     pub(super) fn report_missed(&mut self) {
-        let now = self.options.restore_time;
+        // With `--before`, the backups after the last point were left out, so the job may well have run since then.
+        let last_point = self.options.before.and(self.backups.last()).and_then(Backup::start);
+        let now = last_point.unwrap_or(self.options.restore_time);
         let other_runs = self.part.map(|part| part.other_runs).unwrap_or_default();
         let reuses_names = self.backups.iter().any(|backup| backup.is_replaced) && self.group.inner_runs().is_none();
         let doubt = if reuses_names { ", or it was overwritten before an audit had stored it" } else { "" };
@@ -100,8 +107,7 @@ impl Checks<'_> {
         pauses.retain(|pause| !is_bridged(pause, other_runs, &limit, &self.options.grouping.zone));
         for pause in pauses.into_iter().take(MAX_REPEATED) {
             let [start, end] = [pause.start, pause.end].map(|time: Timestamp| time.strftime("%Y-%m-%d %H:%M UTC"));
-            let warning =
-                finding(&code::AUDIT_MISSED, format!("no backup was made between {start} and {end}{doubt}"));
+            let warning = finding(&code::AUDIT_MISSED, format!("no backup was made between {start} and {end}{doubt}"));
             let warning = self.accepted.offer(warning, "you know the cause", event, Some(pause.end));
             self.add(SeriesFinding { pause_start: Some(pause.start), ..warning.into() });
         }

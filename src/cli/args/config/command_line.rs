@@ -27,20 +27,20 @@ pub(crate) struct TypedArgs<P> {
 
 impl<P: Parser> TypedArgs<P> {
     pub(crate) fn parse(arguments: Vec<OsString>) -> Result<Self, clap::Error> {
-    let typed = Self::parse_literally(arguments)?;
-    let TypedSubcommand { definition, matches, position } = typed.subcommand();
-    let mut arguments = typed.arguments.clone();
-    let has_changed = home::expand_arguments(definition, matches, &mut arguments, position)
-        .map_err(|reason| clap::Error::raw(ErrorKind::ValueValidation, format!("{reason}\n")))?;
-    if !has_changed {
-        return Ok(typed);
+        let typed = Self::parse_literally(arguments)?;
+        let TypedSubcommand { definition, matches, position } = typed.subcommand();
+        let mut arguments = typed.arguments.clone();
+        let has_changed = home::expand_arguments(definition, matches, &mut arguments, position)
+            .map_err(|reason| clap::Error::raw(ErrorKind::ValueValidation, format!("{reason}\n")))?;
+        if !has_changed {
+            return Ok(typed);
+        }
+        // The first `matches` stay, because they know which values have come from the environment.
+        let Self { args, arguments, .. } = Self::parse_literally(arguments)?;
+        Ok(Self { args, arguments, ..typed })
     }
-    // The first `matches` stay, because they know which values have come from the environment.
-    let Self { args, arguments, .. } = Self::parse_literally(arguments)?;
-    Ok(Self { args, arguments, ..typed })
-}
 
-fn parse_literally(arguments: Vec<OsString>) -> Result<Self, clap::Error> {
+    fn parse_literally(arguments: Vec<OsString>) -> Result<Self, clap::Error> {
         let mut definition = with_command_groups(P::command());
         let matches = if has_empty_variables() {
             definition.build();

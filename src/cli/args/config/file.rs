@@ -68,10 +68,10 @@ fn checked(key: &Key, value: Spanned<String>, directory: &Path, problems: &Probl
         || (key.kind == ValueKind::Place && ObjectUrl::parse(&text).is_none())
         || (key.kind == ValueKind::Rules && text != "auto" && find_built_in(&text).is_none());
     if !is_path {
-    return Some(text);
-}
-let path = home::resolved(Path::new(&text), directory).map_err(|reason| problems.invalid(&span, reason)).ok()?;
-Some(path.to_string_lossy().into_owned())
+        return Some(text);
+    }
+    let path = home::resolved(Path::new(&text), directory).map_err(|reason| problems.invalid(&span, reason)).ok()?;
+    Some(path.to_string_lossy().into_owned())
 }
 
 impl ValueKind {
@@ -81,13 +81,13 @@ impl ValueKind {
             Self::Digests => (values::hashes(text).is_ok(), "sha256, blake3, \"sha256,blake3\" or none".to_owned()),
             Self::Files | Self::Directories | Self::Items | Self::Rules => (!text.is_empty(), "a name".to_owned()),
             Self::Duration => {
-    let expected = "a duration such as \"26h\" or \"8d\"";
-    return match parse_duration(text, DurationKind::AgeInSettings).err()? {
-        DurationError::Syntax(_) => Some(expected.to_owned()),
-        cause => Some(format!("{expected} ({cause})")),
-    };
-}
-Self::Groups => (text.parse::<GroupRule>().is_ok(), "NAME=GLOB, such as \"shop=shop-*.tar.gz\"".to_owned()),
+                let expected = "a duration such as \"26h\" or \"8d\"";
+                return match parse_duration(text, DurationKind::AgeInSettings).err()? {
+                    DurationError::Syntax(_) => Some(expected.to_owned()),
+                    cause => Some(format!("{expected} ({cause})")),
+                };
+            }
+            Self::Groups => (text.parse::<GroupRule>().is_ok(), "NAME=GLOB, such as \"shop=shop-*.tar.gz\"".to_owned()),
             Self::Flag => (values::switch(text).is_some(), "true or false".to_owned()),
             Self::Number(range) => {
                 let is_valid = text.parse().is_ok_and(|number| range.contains(&number));
@@ -148,8 +148,8 @@ fn limits(given: Vec<(Spanned<String>, Vec<Spanned<String>>)>, problems: &Proble
             );
             problems.invalid_with_help(&name.span, message, help);
         } else if let Err(error) = parse_size(&value.value) {
-    let message = format!("`{}` takes a number, or a string like \"64M\"", name.value);
-    problems.invalid_with_help(&value.span, message, error.to_string());
+            let message = format!("`{}` takes a number, or a string like \"64M\"", name.value);
+            problems.invalid_with_help(&value.span, message, error.to_string());
         } else {
             valid.push((name.value, value.value.clone()));
         }

@@ -65,9 +65,9 @@ fn directory(text: &Spanned<String>, base: &Path, problems: &Problems) -> Option
         None if text.value.starts_with('$') => "`directory` is not expanded; write the whole path".to_owned(),
         None if text.value.contains('*') => "`directory` takes no pattern; put the pattern into `files`".to_owned(),
         None => match home::resolved(Path::new(&text.value), base) {
-    Ok(path) => return absolute_spellings(&path.to_string_lossy()).into_iter().next(),
-    Err(reason) => reason,
-},
+            Ok(path) => return absolute_spellings(&path.to_string_lossy()).into_iter().next(),
+            Err(reason) => reason,
+        },
     };
     problems.invalid(&text.span, reason);
     None
@@ -80,7 +80,9 @@ fn max_age(text: &Spanned<String>, problems: &Problems) -> Option<MaxAge> {
     if let Some(expected) = ValueKind::Duration.expected_if_invalid(&text.value) {
         problems.invalid(&text.span, format!("`max-age` takes {expected}, or \"none\""));
     }
-    Some(MaxAge::Limited(SignedDuration::try_from(parse_duration(&text.value, DurationKind::AgeInSettings).ok()?).ok()?))
+    Some(MaxAge::Limited(
+        SignedDuration::try_from(parse_duration(&text.value, DurationKind::AgeInSettings).ok()?).ok()?,
+    ))
 }
 
 fn days(texts: &[Spanned<String>], name: &Spanned<String>, problems: &Problems) -> Option<Weekdays> {

@@ -47,7 +47,7 @@ fn write_keys(out: &mut dyn Write, config: &Config) -> std::io::Result<()> {
                 continue;
             }
             (ValueKind::Number(_), Some(literal)) => literal.clone(),
-(ValueKind::Flag, Some(word)) => values::switch(word).unwrap_or_default().to_string(),
+            (ValueKind::Flag, Some(word)) => values::switch(word).unwrap_or_default().to_string(),
             (ValueKind::Duration | ValueKind::Openssl | ValueKind::Place, None) => {
                 writeln!(out, "# {} is not set", key.name)?;
                 continue;

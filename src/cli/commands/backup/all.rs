@@ -13,7 +13,7 @@ use toml::de::{DeTable, DeValue};
 use toml::{Table, Value};
 use veritar_backup::BackupResult;
 use veritar_core::{escaped_message, escaped_path};
-use veritar_report::{TextOutput, TextWriter as _, styled_verdict, write_json_pretty};
+use veritar_report::{JsonLayout, TextOutput, TextWriter as _, styled_verdict};
 use veritar_rule::closest;
 
 use super::args::ProductCommand;
@@ -170,12 +170,13 @@ pub(super) fn run(args: &AllArgs, config: Option<&Path>) -> Result<Exit, CliErro
     }
 
     let has_new_warnings = results.iter().any(|result| !result.receipt.new_warnings.is_empty());
+    let document = document(&results, &not_run, exit, None);
     let mut end = RunEnd {
         exit,
         has_new_warnings,
         text: text(&results, &not_run, &failures, exit, args, None),
         public_text: Some(verdict_line(&results, &not_run, &public_failures, exit)),
-        json: json(&results, &not_run, exit, None),
+        json: indented(&document),
     };
 
     let written = match args.format {
@@ -185,7 +186,7 @@ pub(super) fn run(args: &AllArgs, config: Option<&Path>) -> Result<Exit, CliErro
             let report = text(&results, &not_run, &failures, exit, args, out.width());
             write_all(&mut out, &report)
         }
-        BackupFormat::Json | BackupFormat::Jsonl => write_all(&mut output::json(args.format.json_layout()), &end.json),
+        BackupFormat::Json | BackupFormat::Jsonl => output::print_json(&document, args.format.json_layout()),
     };
     if let Err(error) = written {
         CliError::output(&error).print();
@@ -200,7 +201,7 @@ fn report_invalid_plan(args: &AllArgs, notifier: &Notifier, error: &CliError) {
     if args.dry_run {
         return;
     }
-    let end = RunEnd::not_started(error, json(&[], &[], error.exit(), Some(error.message())));
+    let end = RunEnd::not_started(error, indented(&document(&[], &[], error.exit(), Some(error.message()))));
     notifier.finish(&end);
     if let Some(plan_notifier) = notifier_of_invalid_plan(&args.plan) {
         plan_notifier.finish(&end);
@@ -417,8 +418,8 @@ fn verdict_line(results: &[BackupResult], not_run: &[String], details: &str, exi
     format!("{verdict} {published} of {} backups published{not_run}{details}\n", results.len())
 }
 
-/// Renders the JSON report on all backups. `error` is the reason why no backup was started.
-fn json(results: &[BackupResult], not_run: &[String], exit: Exit, error: Option<String>) -> Vec<u8> {
+/// Returns the JSON report on all backups. `error` is the reason why no backup was started.
+fn document(results: &[BackupResult], not_run: &[String], exit: Exit, error: Option<String>) -> serde_json::Value {
     let receipts: Vec<_> = results.iter().filter_map(|result| serde_json::to_value(&result.receipt).ok()).collect();
     let mut document = serde_json::json!({
         "schema": 1,
@@ -429,9 +430,12 @@ fn json(results: &[BackupResult], not_run: &[String], exit: Exit, error: Option<
     if let Some(error) = error {
         document["error"] = error.into();
     }
+    document
+}
+
+fn indented(document: &serde_json::Value) -> Vec<u8> {
     let mut out = Vec::new();
     // Writing to memory cannot fail.
-    let _ = write_json_pretty(&mut out, &document);
-    out.push(b'\n');
+    let _ = JsonLayout::Indented.write(&mut out, document);
     out
 }

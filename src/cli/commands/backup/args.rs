@@ -226,10 +226,10 @@ pub(super) struct CommonArgs {
 fn object_lock(text: &str) -> Result<ObjectLock, String> {
     const HELP: &str = "use a mode and a duration, such as governance:30d or compliance:12w";
 
-let (name, duration) = text.split_once(':').ok_or(HELP)?;
-let modes = [ObjectLockMode::Governance, ObjectLockMode::Compliance];
-let mode = modes.into_iter().find(|mode| mode.as_str().eq_ignore_ascii_case(name)).ok_or(HELP)?;
-let duration = parse_duration(duration, DurationKind::Retention).map_err(|error| error.to_string())?;
+    let (name, duration) = text.split_once(':').ok_or(HELP)?;
+    let modes = [ObjectLockMode::Governance, ObjectLockMode::Compliance];
+    let mode = modes.into_iter().find(|mode| mode.as_str().eq_ignore_ascii_case(name)).ok_or(HELP)?;
+    let duration = parse_duration(duration, DurationKind::Retention).map_err(|error| error.to_string())?;
     jiff::Timestamp::now().checked_add(duration).map_err(|_| "the duration is too long")?;
     Ok(ObjectLock { mode, duration })
 }

@@ -122,7 +122,7 @@ impl CommandArgs {
             ));
         }
         let selection = self.excluded.selection()?;
-        if self.path.is_none() && !(selection.absolute.is_empty() && selection.relative.is_empty()) {
+        if self.path.is_none() && !selection.exclusions.is_empty() {
             return Err(CliError::Usage(
                 "--exclude needs --path; put the options of the command after `--`".to_owned(),
             ));

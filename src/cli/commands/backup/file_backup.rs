@@ -4,7 +4,7 @@ use std::ffi::OsString;
 use std::path::PathBuf;
 
 use clap::{Arg, Args as ClapArgs};
-use veritar_backup::{FileSelection, FilesBackup};
+use veritar_backup::{Exclusion, FileSelection, FilesBackup};
 use veritar_verify::NamePattern;
 
 use super::args::CommonArgs;
@@ -51,9 +51,7 @@ impl ExcludeArgs {
         };
         let mut selection = FileSelection::default();
         for typed in &self.exclude {
-            let is_absolute = typed.as_encoded_bytes().starts_with(b"/");
-            if is_absolute { &mut selection.absolute } else { &mut selection.relative }.push(compile(typed)?);
-            selection.typed.push(typed.as_encoded_bytes().to_vec());
+            selection.exclusions.push(Exclusion { typed: typed.as_encoded_bytes().to_vec(), pattern: compile(typed)? });
         }
         Ok(selection)
     }

@@ -10,7 +10,7 @@ use veritar_core::{Area, escaped_message, escaped_path, human_bytes, human_durat
 use veritar_history::Readiness;
 use veritar_history::document::{Overall, Receipt, VerifiedBytes};
 use veritar_report::{
-    ArchiveReport, TextOutput, TextWriter, deciding_finding, styled_verdict, write_json_pretty, write_row, write_text,
+    ArchiveReport, TextOutput, TextWriter, deciding_finding, styled_verdict, write_row, write_text,
     write_text_without_verdict,
 };
 use veritar_verify::Verdict;
@@ -40,8 +40,7 @@ pub(super) fn result(result: &BackupResult, common: &CommonArgs, last_message: O
             result_text(&mut out, result, common.verbose, last_message)
         }
         BackupFormat::Json | BackupFormat::Jsonl => {
-            let mut out = output::json(common.format.json_layout());
-            out.write_all(&result.receipt.to_json()).and_then(|()| out.flush())
+            output::print_json(&*result.receipt.within_limit(), common.format.json_layout())
         }
     };
     written.map_err(|error| CliError::output(&error))
@@ -259,7 +258,7 @@ pub(super) fn outline(steps: &[PlannedStep]) -> Result<(), CliError> {
 pub(super) fn preview(preview: &Preview, options: &BackupOptions, format: BackupFormat) -> Result<(), CliError> {
     let written = match format {
         BackupFormat::Text | BackupFormat::Short => preview_text(&mut output::standard(), preview, options),
-        BackupFormat::Json | BackupFormat::Jsonl => preview_json(&mut output::json(format.json_layout()), preview),
+        BackupFormat::Json | BackupFormat::Jsonl => output::print_json(&preview_json(preview), format.json_layout()),
     };
     written.map_err(|error| CliError::output(&error))
 }
@@ -321,7 +320,7 @@ fn preview_text(out: &mut dyn Write, preview: &Preview, options: &BackupOptions)
     out.flush()
 }
 
-fn preview_json(out: &mut dyn Write, preview: &Preview) -> std::io::Result<()> {
+fn preview_json(preview: &Preview) -> serde_json::Value {
     let steps = preview.steps.iter().map(|step| serde_json::json!({ "action": step.action, "command": step.command }));
     let queries =
         preview.commands.iter().map(|query| serde_json::json!({ "action": query.action, "command": query.command }));
@@ -329,7 +328,7 @@ fn preview_json(out: &mut dyn Write, preview: &Preview) -> std::io::Result<()> {
         preview.inspection.facts.iter().map(|(name, value)| ((*name).to_owned(), value.clone().into())).collect();
     let paths =
         |expired: &Expired| expired.archives.iter().map(|path| escaped_path(path).to_string()).collect::<Vec<_>>();
-    let document = serde_json::json!({
+    serde_json::json!({
         "schema": 1,
         "archive": escaped_path(&preview.archive).to_string(),
         "family": preview.inspection.family,
@@ -340,8 +339,5 @@ fn preview_json(out: &mut dyn Write, preview: &Preview) -> std::io::Result<()> {
         "expired": paths(&preview.expired),
         "depends_on_level": preview.depends_on_level,
         "expired_failed": paths(&preview.expired_failed),
-    });
-    write_json_pretty(out, &document)?;
-    out.write_all(b"\n")?;
-    out.flush()
+    })
 }

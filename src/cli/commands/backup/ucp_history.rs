@@ -5,7 +5,6 @@ use std::sync::Arc;
 
 use veritar_backup::{BackupContext, BackupError, UcpHistory, UcpHistoryEntry};
 use veritar_history::document::Overall;
-use veritar_report::{write_json, write_json_pretty};
 
 use super::ucp_api::UcpApiArgs;
 use crate::cli::args::BackupFormat;
@@ -23,8 +22,7 @@ pub(super) fn run(args: &UcpApiArgs) -> Result<Exit, CliError> {
     let written = match args.common.format {
         format if format.is_text() && args.common.effort.quiet && history.verdict == Overall::Pass => Ok(()),
         BackupFormat::Text | BackupFormat::Short => write_text(&mut out, &history),
-        BackupFormat::Json => write_json_pretty(&mut out, &history).and_then(|()| writeln!(out)),
-        BackupFormat::Jsonl => write_json(&mut out, &history).and_then(|()| writeln!(out)),
+        BackupFormat::Json | BackupFormat::Jsonl => args.common.format.json_layout().write(&mut out, &history),
     };
     written.and_then(|()| out.flush()).map_err(|error| CliError::output(&error))?;
     Ok(history.verdict.into())

@@ -141,8 +141,8 @@ fn write(args: &Diff, compared: &ComparedDirectory<'_>) -> Result<Exit, CliError
             write_directory_diff(&mut out, compared).and_then(|()| out.flush())
         }
         ReportFormat::Json | ReportFormat::Jsonl => {
-            let mut out = output::json(args.format.json_layout());
-            write_directory_diff_document(&mut out, compared).and_then(|()| out.flush())
+            let mut out = output::buffered();
+            write_directory_diff_document(&mut out, compared, args.format.json_layout()).and_then(|()| out.flush())
         }
     };
     written.map_err(|error| CliError::output(&error))?;

@@ -317,8 +317,8 @@ fn write(args: &Diff, sides: &ComparedSides<'_>) -> Result<Exit, CliError> {
             write_diff(&mut out, sides).and_then(|()| out.flush())
         }
         ReportFormat::Json | ReportFormat::Jsonl => {
-            let mut out = output::json(args.format.json_layout());
-            write_diff_document(&mut out, sides).and_then(|()| out.flush())
+            let mut out = output::buffered();
+            write_diff_document(&mut out, sides, args.format.json_layout()).and_then(|()| out.flush())
         }
     };
     written.map_err(|error| CliError::output(&error))?;

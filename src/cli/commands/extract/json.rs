@@ -1,10 +1,8 @@
 //! Builds and writes the report of `veritar extract --format json`.
 
-use std::io::{self, Write};
-
 use veritar_envelope::Undone;
 use veritar_history::document::{Inventory, Tool};
-use veritar_report::{ArchiveReport, archive_record, write_json_pretty};
+use veritar_report::{ArchiveReport, archive_record};
 use veritar_verify::MemberCounts;
 use veritar_verify::document::{ExtractionReport, SalvageReport};
 
@@ -12,13 +10,7 @@ use super::ExtractArgs;
 use super::result::Finished;
 use crate::cli::reports::salvaged::{finding_records, gap_records, member_records, method, missing_paths};
 
-pub(super) fn write(out: &mut dyn Write, args: &ExtractArgs, finished: &Finished) -> io::Result<()> {
-    write_json_pretty(out, &report(args, finished))?;
-    out.write_all(b"\n")?;
-    out.flush()
-}
-
-fn report(args: &ExtractArgs, finished: &Finished) -> ExtractionReport {
+pub(super) fn report(args: &ExtractArgs, finished: &Finished) -> ExtractionReport {
     // The layers of a temporary archive with salvaged members would say nothing about the damaged one.
     let original = if finished.new_archive().is_none() { finished.extraction.as_ref() } else { None };
     let outcomes = original.into_iter().flat_map(|extraction| extraction.outcomes());

@@ -331,7 +331,7 @@ pub(crate) fn run(args: &mut ExtractArgs, typed: &[OsString]) -> Result<Exit, Cl
             text::write(&mut output::text(), &again, &finished)
         }
         ReportFormat::Json | ReportFormat::Jsonl => {
-            json::write(&mut output::json(args.format.json_layout()), args, &finished)
+            output::print_json(&json::report(args, &finished), args.format.json_layout())
         }
     };
     if let Some((_, message)) = &finished.error {

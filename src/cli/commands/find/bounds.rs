@@ -59,4 +59,3 @@ fn time(typed: &str) -> Result<Timestamp, String> {
         },
     })
 }
-

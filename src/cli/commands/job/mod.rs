@@ -165,9 +165,9 @@ fn name(typed: &str) -> Result<String, String> {
 
 fn bytes(typed: &str) -> Result<u64, String> {
     match parse_size(typed) {
-    Ok(0) => Err("give a size such as 512M or 2G".to_owned()),
-    parsed => parsed.map_err(|error| error.to_string()),
-}
+        Ok(0) => Err("give a size such as 512M or 2G".to_owned()),
+        parsed => parsed.map_err(|error| error.to_string()),
+    }
 }
 
 /// The options of `audit`, both parsed and as individual arguments. Containers have neither the configuration files nor
@@ -212,7 +212,7 @@ impl ClapArgs for AuditLine {
 impl FromArgMatches for AuditLine {
     fn from_arg_matches(matches: &ArgMatches) -> Result<Self, clap::Error> {
         let typed = Audit::from_arg_matches(matches)?;
-let mut words = Vec::new();
+        let mut words = Vec::new();
         for argument in Audit::augment_args(Command::new("audit")).get_arguments() {
             let id = argument.get_id().as_str();
             if matches.value_source(id).is_none_or(|source| source == ValueSource::DefaultValue) {
@@ -221,15 +221,15 @@ let mut words = Vec::new();
             let option = argument.get_long().map(|name| format!("--{name}"));
             let word = |value| AuditArgument { id: id.to_owned(), option: option.clone(), value };
             // The containers may have another time zone.
-let time = match id {
-    "at" => typed.at,
-    "before" => typed.before.time,
-    _ => None,
-};
-let lacks_zone = |value: &OsStr| value.to_str().is_some_and(times::lacks_zone);
-if let Some(time) = time.filter(|_| matches.get_raw(id).into_iter().flatten().any(lacks_zone)) {
-    words.push(word(Some(time.to_string().into())));
-} else if argument.get_action().takes_values() {
+            let time = match id {
+                "at" => typed.at,
+                "before" => typed.before.time,
+                _ => None,
+            };
+            let lacks_zone = |value: &OsStr| value.to_str().is_some_and(times::lacks_zone);
+            if let Some(time) = time.filter(|_| matches.get_raw(id).into_iter().flatten().any(lacks_zone)) {
+                words.push(word(Some(time.to_string().into())));
+            } else if argument.get_action().takes_values() {
                 words.extend(matches.get_raw(id).into_iter().flatten().map(|value| word(Some(value.to_owned()))));
             } else {
                 words.push(word(None));

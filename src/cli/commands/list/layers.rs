@@ -3,7 +3,7 @@
 use std::io::Write as _;
 
 use veritar_archive::SkipAllSink;
-use veritar_report::{layers_document, write_json_pretty, write_layers};
+use veritar_report::{JsonLayout, layers_document, write_layers};
 use veritar_verify::{HashAlgorithms, LegacyAlgorithms, Reliance};
 
 use super::{List, ListFormat};
@@ -12,7 +12,6 @@ use crate::cli::args::secrets::Secrets;
 use crate::cli::read::archive_files::ArchiveFiles;
 use crate::cli::read::inspect::{ArchiveCount, inspect, report};
 use crate::cli::terminal::exit::{CliError, Exit};
-use crate::cli::terminal::json_layout::JsonLayout;
 use crate::cli::terminal::output;
 
 pub(crate) fn run(
@@ -37,10 +36,7 @@ pub(crate) fn run(
 
     let written = if matches!(args.format, ListFormat::Json | ListFormat::Jsonl) {
         let layout = if args.format == ListFormat::Jsonl { JsonLayout::OneLine } else { JsonLayout::Indented };
-        let mut out = output::json(layout);
-        write_json_pretty(&mut out, &layers_document(&outcome, &files))
-            .and_then(|()| out.write_all(b"\n"))
-            .and_then(|()| out.flush())
+        output::print_json(&layers_document(&outcome, &files), layout)
     } else {
         let mut out = output::standard();
         write_layers(&mut out, &outcome, &files).and_then(|()| out.flush())

@@ -1,23 +1,15 @@
 //! Builds and writes the report of `veritar repair --format json`.
 
-use std::io::{self, Write};
 use std::path::Path;
 
 use veritar_envelope::Undone;
 use veritar_history::document::Tool;
-use veritar_report::write_json_pretty;
 use veritar_verify::document::RepairReport;
 
 use super::result::{Ending, Finished};
 use crate::cli::reports::salvaged::{finding_records, gap_records, member_records, method, missing_paths};
 
-pub(super) fn write(out: &mut dyn Write, finished: &Finished<'_>) -> io::Result<()> {
-    write_json_pretty(out, &report(finished))?;
-    out.write_all(b"\n")?;
-    out.flush()
-}
-
-fn report(finished: &Finished<'_>) -> RepairReport {
+pub(super) fn report(finished: &Finished<'_>) -> RepairReport {
     let mut report = RepairReport {
         schema: 1,
         tool: Tool::default(),

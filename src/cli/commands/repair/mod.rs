@@ -148,7 +148,7 @@ pub(crate) fn run(args: &RepairArgs) -> Result<Exit, CliError> {
     let shown = match args.format {
         ReportFormat::Text => show::write(&mut output::text(), &finished),
         ReportFormat::Json | ReportFormat::Jsonl => {
-            json::write(&mut output::json(args.format.json_layout()), &finished)
+            output::print_json(&json::report(&finished), args.format.json_layout())
         }
     };
     shown.map_err(|error| CliError::output(&error))?;

@@ -6,7 +6,7 @@ use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::{fs, process};
 
 use tempfile::NamedTempFile;
-use veritar_io::{Source, open_file, platform};
+use veritar_io::{OnExisting, Source, open_file, partial_file, publish_file, sync_name};
 use veritar_verify::NewFile;
 
 use crate::cli::terminal::exit::{CliError, Exit};
@@ -47,8 +47,7 @@ impl PartialFiles {
     /// Creates a hidden file in the directory of `destination`.
     pub(super) fn create(&self, destination: &Path) -> io::Result<PartialFile> {
         let mut paths = self.lock();
-        let mut builder = tempfile::Builder::new();
-        let file = builder.prefix(".veritar-repair-").suffix(".partial").tempfile_in(directory_of(destination))?;
+        let file = partial_file(destination, "repair", 0o600)?;
         paths.push(file.path().to_owned());
         Ok(PartialFile(file))
     }
@@ -56,6 +55,7 @@ impl PartialFiles {
     /// Moves each file to its final name, without replacing anything. After an error, the files that were already moved
     /// are removed.
     pub(super) fn publish(&self, files: Vec<(PartialFile, PathBuf)>) -> io::Result<()> {
+        // The slow part comes first, because signals must wait for the lock.
         for (file, _) in &files {
             file.0.as_file().sync_all()?;
         }
@@ -75,22 +75,12 @@ impl PartialFiles {
 /// Gives the files, which are in one directory, their final names, and adds those to `published`.
 fn rename_and_sync(files: Vec<(PartialFile, PathBuf)>, published: &mut Vec<PathBuf>) -> io::Result<()> {
     for (file, name) in files {
-        file.0.persist_noclobber(&name)?;
+        publish_file(file.0, &name, OnExisting::Fail)?;
         published.push(name);
     }
 
     // The user may delete the damaged archive next, so the new names must survive a crash.
-    let Some(name) = published.last() else { return Ok(()) };
-    match fs::File::open(directory_of(name)) {
-        Ok(directory) => Ok(platform::sync_directory(directory)?),
-        // A directory that the user may write but not read cannot be synced.
-        Err(error) if error.kind() == io::ErrorKind::PermissionDenied => Ok(()),
-        Err(error) => Err(error),
-    }
-}
-
-fn directory_of(path: &Path) -> &Path {
-    path.parent().filter(|directory| !directory.as_os_str().is_empty()).unwrap_or(Path::new("."))
+    published.last().map_or(Ok(()), |name| sync_name(name))
 }
 
 impl PartialFile {

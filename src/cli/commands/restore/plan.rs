@@ -9,7 +9,7 @@ use serde::{Deserialize, Serialize};
 use veritar_audit::{ClusterRestore, RestoreStep, Step};
 use veritar_core::escaped_path;
 use veritar_history::{Schema, Stored, load};
-use veritar_io::read_up_to;
+use veritar_io::{OnExisting, partial_file, publish_file, read_up_to, sync_name};
 
 use crate::cli::args::SecretArgs;
 use crate::cli::args::secrets::{RESTORE_FILES, secret_names};
@@ -150,11 +150,11 @@ impl Plan {
     /// Replaces the file atomically, so that a crash leaves either the old or the new state.
     pub(super) fn write(&self, directory: &Path) -> Result<(), CliError> {
         let write = || {
-            let mut file = tempfile::NamedTempFile::new_in(directory)?;
+            let path = directory.join(FILE);
+            let mut file = partial_file(&path, "restore", 0o600)?;
             serde_json::to_writer_pretty(&mut file, self)?;
-            file.as_file().sync_all()?;
-            file.persist(directory.join(FILE))?;
-            io::Result::Ok(())
+            publish_file(file, &path, OnExisting::Replace)?;
+            sync_name(&path)
         };
         write()
             .map_err(|error| CliError::InputOutput(format!("failed to write to {}: {error}", escaped_path(directory))))

@@ -77,7 +77,9 @@ fn located<'l>(files: Cow<'l, FileTable>, list_path: &[u8], disk: &Disk<'_>) -> 
         sha256_of(&listed).is_some_and(|expected| is_sidecar || Some(expected) == sha256_of(&found.file))
     };
     match relocated(list_path, &files, disk) {
-        Some(relocated) if relocated.iter().any(is_confirmed) => Cow::Owned(relocated),
+        Some(relocated) if !relocated.is_moved || relocated.files.iter().any(is_confirmed) => {
+            Cow::Owned(relocated.files)
+        }
         _ => files,
     }
 }

@@ -15,6 +15,8 @@ pub struct PathFilter {
     only: Globs,
     excluded: Globs,
     excluded_patterns: Vec<String>,
+    /// The globs only ignore the case of ASCII, so other letters are folded in both the pattern and the path.
+    folds_case: bool,
 }
 
 /// Compiled globs with their texts, which a [`GlobSet`] does not reveal.
@@ -50,7 +52,7 @@ impl PathFilter {
         let excluded_patterns = excluded.to_vec();
         let only = globs(only, Descendants::Included, false)?;
         let excluded = globs(excluded, Descendants::Included, false)?;
-        Ok(Self { only, excluded, excluded_patterns })
+        Ok(Self { only, excluded, excluded_patterns, folds_case: false })
     }
 
     /// Returns the patterns that exclude paths.
@@ -61,7 +63,7 @@ impl PathFilter {
     /// Returns the globs that the patterns were expanded to: those that select paths, and those that exclude paths.
     #[doc(hidden)]
     pub fn globs(&self) -> (&[String], &[String]) {
-        let Self { only, excluded, excluded_patterns: _ } = self;
+        let Self { only, excluded, excluded_patterns: _, folds_case: _ } = self;
         (&only.texts, &excluded.texts)
     }
 
@@ -70,8 +72,10 @@ impl PathFilter {
     /// # Errors
     /// Fails if the pattern is invalid.
     pub fn exactly(pattern: &str, ignore_case: bool) -> Result<Self, InvalidPattern> {
-        let only = globs(&[pattern.to_owned()], Descendants::NotIncluded, ignore_case)?;
-        Ok(Self { only, ..Self::default() })
+        let pattern =
+            if ignore_case { composed_text(pattern).chars().map(folded).collect() } else { pattern.to_owned() };
+        let only = globs(&[pattern], Descendants::NotIncluded, ignore_case)?;
+        Ok(Self { only, folds_case: ignore_case, ..Self::default() })
     }
 
     /// Whether a normalised path is excluded. Nothing below such a path is selected either.
@@ -84,11 +88,28 @@ impl PathFilter {
         if self.only.set.is_empty() && self.excluded.set.is_empty() {
             return true;
         }
-        let path = composed(path);
+        let mut path = composed(path);
+        if self.folds_case && !path.is_ascii() {
+            let mut bytes = Vec::with_capacity(path.len());
+            for chunk in path.utf8_chunks() {
+                bytes.extend(chunk.valid().chars().map(folded).collect::<String>().bytes());
+                bytes.extend(chunk.invalid());
+            }
+            path = bytes.into();
+        }
         let path = Candidate::from_bytes(&*path);
         let is_included = self.only.set.is_empty() || self.only.set.is_match_candidate(&path);
         is_included && !self.excluded.set.is_match_candidate(&path)
     }
+}
+
+/// Returns the same letter for all cases of a letter outside ASCII. The detour through upper case joins `ς` and `σ`.
+fn folded(letter: char) -> char {
+    fn only(mut letters: impl Iterator<Item = char>) -> Option<char> {
+        letters.next().filter(|letter| !letter.is_ascii() && letters.next().is_none())
+    }
+    let upper = only(letter.to_uppercase()).unwrap_or(letter);
+    only(upper.to_lowercase()).unwrap_or(letter)
 }
 
 /// Says whether a pattern that matches a directory also matches the paths below it.
