@@ -73,6 +73,8 @@ const RESTRICTED: &[(&str, &[&str])] = &[
         "std::fs",
         &[
             "io/source/",
+            "io/mounts.rs",
+            "io/whole_file.rs",
             "backup/dtr/ucp_ca.rs",
             "backup/command/",
             "backup/images",

@@ -73,7 +73,7 @@ pub enum OnExisting {
     Fail,
 }
 
-/// Creates a hidden file in the directory of `destination`, whose name shows its `purpose`. The umask applies to `mode`.
+/// Creates a hidden file in the directory of `destination`, named after its `purpose`. The umask applies to `mode`.
 ///
 /// # Errors
 /// The file cannot be created.

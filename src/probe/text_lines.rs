@@ -25,6 +25,11 @@ pub struct ExpressionBudget {
 }
 
 impl ExpressionBudget {
+    /// Whether the total has been exceeded.
+    pub fn is_spent(&self) -> bool {
+        self.used_bytes.get() > MAX_TOTAL_MIB << 20
+    }
+
     /// Charges the expressions in the `settings` of a probe.
     ///
     /// # Errors
@@ -32,15 +37,15 @@ impl ExpressionBudget {
     pub fn charge(&self, kind: &ProbeKind, settings: &ProbeSettings) -> Result<(), String> {
         let keys = ["required", "forbidden"].into_iter().filter(|_| kind.name == crate::text::KIND.name);
         for text in keys.filter_map(|key| settings.get(key)).flatten() {
-            if self.used_bytes.get() > MAX_TOTAL_MIB << 20 {
+            let fits = |bytes: &usize| RegexBuilder::new(text).size_limit(*bytes).build().is_ok();
+            let bytes = SIZE_STEPS.into_iter().find(fits).unwrap_or(10 << 20);
+            self.used_bytes.set(self.used_bytes.get().saturating_add(bytes));
+            if self.is_spent() {
                 return Err(format!(
                     "the expressions of this file need more than {MAX_TOTAL_MIB} MiB; write `[0-9a-z]` in place of `\\w`, \
                      or use smaller counts"
                 ));
             }
-            let fits = |bytes: &usize| RegexBuilder::new(text).size_limit(*bytes).build().is_ok();
-            let bytes = SIZE_STEPS.into_iter().find(fits).unwrap_or(10 << 20);
-            self.used_bytes.set(self.used_bytes.get().saturating_add(bytes));
         }
         Ok(())
     }

@@ -134,8 +134,8 @@ pub use read::nested::OuterArchive;
 pub use read::settle::{ReadOutcome, Settled, Unsettled};
 pub use reader::{ArchiveReader, walk};
 pub use records::{
-    FolderChecksums, RECORD_BYTES, absolute_paths, described_archive, load_sidecar_receipt, par2_base, resolved_path,
-    sidecar_receipt,
+    FolderChecksums, HOLD_SUFFIX, RECORD_BYTES, absolute_paths, described_archive, load_sidecar_receipt, par2_base,
+    resolved_path, sidecar_receipt,
 };
 pub use registry::{BlobReference, BlobRow, ImageRow, ImageTable, ManifestRow, TagRow, split_manifest_key};
 pub use repair::{
@@ -143,7 +143,7 @@ pub use repair::{
     RepairChange, RepairError, RepairRequest, Repaired, SalvageAssessment, UndoEvidence, assess_members,
     errors_in_file, repair, write_salvaged_tar,
 };
-pub use search::{FileKinds, FoundArchives, HOLD_SUFFIX, has_archive_suffix};
+pub use search::{FileKinds, FoundArchives, has_archive_suffix};
 pub use severity_overrides::{SeverityLocked, SeverityOverrides};
 pub use sidecar::backup_manifest::BackupManifest;
 pub use sidecar::requested_files::requested_files_version;

@@ -21,6 +21,7 @@ mod everyday;
 mod find;
 mod first_steps;
 mod help;
+mod inputs;
 mod job;
 mod later_formats;
 mod library;

@@ -115,6 +115,10 @@ impl Checker<'_> {
             settings.insert(key.value, values(texts));
         }
 
+        if self.expression_budget.is_spent() {
+            // That has been reported, and further expressions would only take time.
+            return Some(name.map(|_| Arc::new(ProbeSpec { kind, settings, max_severity })));
+        }
         let checked = self.expression_budget.charge(kind, &settings).and_then(|()| (kind.check_settings)(&settings));
         if let Err(message) = checked {
             self.problems.invalid(&name.span, format!("invalid settings for the probe {}: {message}", kind.name));

@@ -6,8 +6,8 @@ use std::path::{Path, PathBuf};
 
 use veritar_archive::FileStatus;
 
+use crate::records::HOLD_SUFFIX;
 use crate::records::{described_archive, par2_base};
-use crate::search::HOLD_SUFFIX;
 
 /// The directories that contain the archive or a link to it, each with the name that the archive has there.
 pub(super) struct OwnFiles(Vec<(FileStatus, PathBuf)>);

@@ -32,8 +32,8 @@ pub struct FolderChecksums {
     free_lists: Mutex<KnownLists>,
     par2: super::par2_files::Par2Directories,
     siblings: Mutex<Option<Siblings>>,
-    pub(super) above: super::lists_above::ListsAbove,
-    pub(crate) shared_files: crate::sidecar::shared_files::SharedFiles,
+    pub(crate) above: super::lists_above::ListsAbove,
+    pub(crate) shared_files: super::shared_files::SharedFiles,
 }
 
 /// The listing of a directory in an object store, in which the user named only single objects.
@@ -188,12 +188,12 @@ pub(super) fn read_list(path: &ArchivePath) -> io::Result<Option<DatedList>> {
 }
 
 /// Returns the modification time of the directory of `archive`, if it is local.
-pub(crate) fn directory_time(archive: &ArchivePath) -> Option<SystemTime> {
+pub(super) fn directory_time(archive: &ArchivePath) -> Option<SystemTime> {
     std::fs::metadata(directory_of(archive.file()?)).and_then(|directory| directory.modified()).ok()
 }
 
 /// Returns a value that identifies the directory of `archive`.
-pub(crate) fn directory_key(archive: &ArchivePath) -> PathBuf {
+pub(super) fn directory_key(archive: &ArchivePath) -> PathBuf {
     // The same directory can be given as a relative and as an absolute path.
     if let Some(path) = archive.file()
         && let Ok(directory) = directory_of(path).canonicalize()

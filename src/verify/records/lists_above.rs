@@ -14,7 +14,7 @@ use super::names::UnusualNames;
 const MAX_DIRECTORIES: usize = 256;
 
 #[derive(Default)]
-pub(super) struct ListsAbove {
+pub(crate) struct ListsAbove {
     pub(super) named: OnceLock<Vec<ArchivePath>>,
     /// The lists in each directory, and when it was read.
     known: Mutex<BTreeMap<ArchivePath, (Instant, Vec<ArchivePath>)>>,
@@ -37,7 +37,7 @@ impl ListsAbove {
     }
 
     /// Returns the lists in the directory that contains `file`.
-    pub(super) fn next_to(&self, file: &ArchivePath) -> Vec<ArchivePath> {
+    pub(crate) fn next_to(&self, file: &ArchivePath) -> Vec<ArchivePath> {
         // Replacing the file name by `x` gives the same key for all files in a directory.
         let Some(key) = file.with_file_name("x") else { return Vec::new() };
         let mut known = self.known.lock().unwrap_or_else(PoisonError::into_inner);

@@ -4,12 +4,12 @@
 //!
 //! A *sidecar file* is a separate file next to the archive.
 
-mod absent;
 mod directory_cache;
 mod free_lists;
 mod lists_above;
 mod names;
 mod par2_files;
+mod shared_files;
 
 use std::collections::BTreeSet;
 use std::path::{Path, PathBuf};
@@ -26,10 +26,10 @@ use crate::compare::{ChecksumList, ChecksumScope, Record};
 use crate::records::names::{DIRECTORY_CHECKSUMS, RecordKind, SUFFIXES, classify_name, rotated_archive};
 
 pub use directory_cache::FolderChecksums;
-pub(crate) use directory_cache::{directory_key, directory_time};
 pub(crate) use names::split_generation;
-pub use names::{RECORD_BYTES, par2_base};
+pub use names::{HOLD_SUFFIX, RECORD_BYTES, par2_base};
 pub(crate) use par2_files::{CoveredProperty, Par2Files};
+pub(crate) use shared_files::{CheckedSidecar, Ownership};
 
 /// Maximum size of a signature file. A larger `NAME.asc` may be a copy of the archive in ASCII armor.
 const SIGNATURE_BYTES: u64 = 1 << 20;

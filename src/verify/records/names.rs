@@ -5,12 +5,15 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use veritar_archive::FileName;
 use veritar_core::DATA_KEY_SUFFIX;
 use veritar_history::document::RECEIPT_SUFFIX;
 
 use super::free_lists::COMPARED_LISTS;
 use crate::compare::ChecksumScope;
-use crate::search::{HOLD_SUFFIX, has_archive_suffix};
+
+/// A file with this suffix protects the archive of the same name from deletion.
+pub const HOLD_SUFFIX: &str = ".hold";
 
 /// At most this many files that begin with the name of an archive are searched for its checksum.
 const MAX_POSSIBLE_LISTS: usize = 16;
@@ -131,7 +134,7 @@ fn is_volume_part(part: &str) -> bool {
 fn possibly_described(name: &str) -> impl Iterator<Item = &str> {
     let has_other_role = classify_name(name).is_some()
         || par2_base(name).is_some()
-        || has_archive_suffix(name)
+        || FileName::new(name.as_bytes()).has_layer_suffix()
         || [DATA_KEY_SUFFIX, HOLD_SUFFIX, "-wal", "-shm", "-journal"].iter().any(|suffix| name.ends_with(suffix));
     let separators = name.match_indices(|letter: char| !letter.is_alphanumeric());
     separators.filter(move |_| !has_other_role).filter_map(|(end, _)| name.get(..end))

@@ -174,6 +174,14 @@ pub fn assess_members(
     Ok(assessment)
 }
 
+impl SalvageAssessment {
+    /// Whether a listed member is missing or has another digest.
+    #[doc(hidden)]
+    pub fn differs_from_lists(&self) -> bool {
+        !self.missing.is_empty() || self.members.iter().any(contradicts_list)
+    }
+}
+
 /// Handles content that is a single file, such as a dump, and has a gap. Without tar headers, nothing shows whether the
 /// gap lies within the file. The file therefore counts as damaged unless it matches a digest.
 fn mark_damaged_unless_digest_matches(files: &mut [AssessedMember]) {

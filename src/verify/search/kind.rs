@@ -13,10 +13,7 @@ use veritar_core::{DATA_KEY_SUFFIX, KnownSecrets, Limits, SuffixRole, last_suffi
 use veritar_envelope::{LayerOptions, Unwrapped, open_layers};
 use veritar_io::{ArchivePath, MemorySource};
 
-use crate::records::{self, par2_base};
-
-/// A file with this suffix protects the archive of the same name from deletion.
-pub const HOLD_SUFFIX: &str = ".hold";
+use crate::records::{self, HOLD_SUFFIX, par2_base};
 
 /// This many bytes of a compressed file are decoded to classify its content. One block of bzip2 has up to 900 KB.
 const WRAPPED_HEAD_BYTES: u64 = 1 << 20;

@@ -4,6 +4,7 @@
 //! directory of PostgreSQL, is recognised by a rule set and verified as one backup. Its *parts* are the files and
 //! subdirectories that the rule set describes. A *named* path is one that the user gave on the command line.
 
+mod absent;
 mod kind;
 mod known_kinds;
 
@@ -22,8 +23,8 @@ use crate::records;
 use crate::split::SplitArchive;
 
 use crate::exclusions::Exclusions;
+pub use kind::has_archive_suffix;
 use kind::{FileKind, OtherLayers, kind_by_name};
-pub use kind::{HOLD_SUFFIX, has_archive_suffix};
 pub(crate) use kind::{is_named_like_record, may_be_backup};
 pub use known_kinds::FileKinds;
 use known_kinds::KnownKinds;

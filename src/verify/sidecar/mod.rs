@@ -4,4 +4,3 @@ pub(crate) mod ambiguous_checksums;
 pub(crate) mod attach;
 pub(crate) mod backup_manifest;
 pub(crate) mod requested_files;
-pub(crate) mod shared_files;

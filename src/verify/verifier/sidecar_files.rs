@@ -5,13 +5,12 @@
 
 use std::collections::HashMap;
 use std::io::{self, Read as _};
-use std::sync::{Arc, LazyLock};
+use std::sync::LazyLock;
 
 use bytes::Bytes;
 use veritar_archive::{FileStatus, OwnerNames};
 use veritar_core::{Entry, EntryKind, SecretProvider, to_u64, to_usize};
 use veritar_io::{ArchivePath, CHUNK_BYTES};
-use veritar_probe::{CheckedContent, ProbeResult};
 use veritar_rule::{ProbeRequest, RuleEvaluator, StoredMetadata};
 
 use super::Verifier;
@@ -19,28 +18,12 @@ use super::member::MemberStart;
 use crate::digest::HashAlgorithms;
 use crate::error::Error;
 use crate::options::VerifyOptions;
+use crate::records::{CheckedSidecar, Ownership};
 
 /// What the probes of the rules have found in the log of an SQLite database.
 #[derive(Clone, Copy, Default)]
 pub(crate) struct SidecarLog {
     pub(crate) has_changes: bool,
-}
-
-/// All that the rules learn about a sidecar file.
-#[derive(Default)]
-pub(crate) struct CheckedSidecar {
-    size: u64,
-    /// Only a local file has a mode and an owner.
-    status: Option<Ownership>,
-    pub(super) probes: Vec<(ProbeRequest, Arc<ProbeResult>)>,
-    pub(super) content: Option<CheckedContent>,
-}
-
-#[derive(Clone, Copy)]
-struct Ownership {
-    mode: u32,
-    uid: u32,
-    gid: u32,
 }
 
 pub(crate) struct SidecarVerifier<'s> {

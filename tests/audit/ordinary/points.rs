@@ -121,3 +121,14 @@ fn an_older_failure_does_not_fail_the_reports_of_a_ready_audit() {
     let (exit, junit, _) = shell.run(&format!("truncate -s 2000 b/{newest}; {AUDIT} --format junit"));
     assert!(exit == 1 && junit.contains(r#"tests="4" failures="2" errors="0" skipped="1""#), "{junit}");
 }
+
+#[test]
+fn an_earlier_audit_names_what_it_passes_over_and_misses_no_night() {
+    let nights: String = (1..=DAYS).map(|day| format!("echo {day} >> data/log; night {}\n", name(day))).collect();
+    let shell = Shell::new(&format!("{}{nights}truncate -s 2000 b/{}", site(), name(10)));
+    let line = format!("{AUDIT} --before 2030-01-10T12:00:00Z");
+    let (exit, report) = json_of(&shell, &line);
+    assert_eq!((exit, &report["series"][0]["to_restore"]), (0, &json!([format!("b/{}", name(9))])));
+    assert!(!report.to_string().contains("audit/missed"), "{report}");
+    assert!(shell.ok(&line).contains(&name(10)));
+}

@@ -322,6 +322,7 @@ fn list_members(
     let (mut gaps, mut has_doubt) = (Vec::new(), false);
     let mut finish =
         |lister| finish(lister).inspect(|listed| (gaps, has_doubt) = (listed.gaps.clone(), listed.has_doubt));
+    let mut differs_from_listing = false;
     // There is no reader if the members come from a stored list.
     let new_lister = |reader: Option<&ArchiveReader>| {
         let must_hash = reader.is_some() && hashes.any();
@@ -346,7 +347,10 @@ fn list_members(
         }
         if let Some(salvaged) = reader.and_then(ArchiveReader::salvaged) {
             match assess_members(salvaged, &expected, &options) {
-                Ok(assessment) if assessment.is_damaged => lister.assessment = Some(assessment),
+                Ok(assessment) if assessment.is_damaged => {
+                    differs_from_listing = !expected.is_empty() && assessment.differs_from_lists();
+                    lister.assessment = Some(assessment);
+                }
                 Ok(_) => {}
                 Err(error) => lister.error = Some(io::Error::other(error)),
             }
@@ -394,7 +398,10 @@ fn list_members(
         output::print_note(&format!("{name} does not look like a backup"));
         return Ok((Exit::Pass, ListingSelection::default()));
     }
-    let inner_condition = if !gaps.is_empty() {
+    let inner_condition = if differs_from_listing {
+        output::print_error(&format!("members of {name} are missing or differ from --listing"));
+        ArchiveCondition::Damaged
+    } else if !gaps.is_empty() {
         ArchiveCondition::Unchecked
     } else if has_doubt {
         output::print_warning(&format!(

@@ -6,13 +6,30 @@ use std::sync::{Arc, Mutex, OnceLock, PoisonError};
 use std::time::{Duration, Instant, SystemTime};
 
 use veritar_io::{ArchivePath, hash_file_times_if_exists};
-use veritar_rule::SidecarPatterns;
+use veritar_probe::{CheckedContent, ProbeResult};
+use veritar_rule::{ProbeRequest, SidecarPatterns};
 
-use crate::records::{directory_key, directory_time};
-use crate::verifier::CheckedSidecar;
+use super::directory_cache::{directory_key, directory_time};
 
 /// A file can change without its directory, so what is known about it expires.
 const MAX_AGE: Duration = Duration::from_secs(10);
+
+/// All that the rules learn about a sidecar file.
+#[derive(Default)]
+pub(crate) struct CheckedSidecar {
+    pub(crate) size: u64,
+    /// Only a local file has a mode and an owner.
+    pub(crate) status: Option<Ownership>,
+    pub(crate) probes: Vec<(ProbeRequest, Arc<ProbeResult>)>,
+    pub(crate) content: Option<CheckedContent>,
+}
+
+#[derive(Clone, Copy)]
+pub(crate) struct Ownership {
+    pub(crate) mode: u32,
+    pub(crate) uid: u32,
+    pub(crate) gid: u32,
+}
 
 /// The files that some patterns find next to an archive.
 pub(crate) struct MatchingFiles {

@@ -9,8 +9,8 @@ use veritar_core::{Finding, Location, composed_text};
 use veritar_history::date_in;
 use veritar_io::ArchivePath;
 
-use super::FolderChecksums;
 use crate::compare::ChecksumList;
+use crate::records::FolderChecksums;
 use crate::search::has_archive_suffix;
 
 /// More missing archives than this would tell the user nothing new about one list.
