@@ -8,7 +8,7 @@ use std::path::Path;
 use std::sync::Arc;
 
 use veritar_archive::FileName;
-use veritar_history::document::{ArchiveRecord, Overall, SecretOptions};
+use veritar_history::document::{ArchiveRecord, Overall, SecretOptions, base64_unless_text};
 use veritar_history::{SeriesTables, words_of};
 use veritar_io::{ArchivePath, is_in_cold_storage};
 use veritar_report::add_rescue_to_record;
@@ -144,8 +144,13 @@ impl<'a> BackupCollection<'a> {
             }
             path => {
                 let mut record = with_vendor_check(record, self.options.vendor_check.as_deref());
-                // The advice depends on the run, so it is not stored. The record of an inner archive has another name.
-                if let Some(path) = path.filter(|path| path.name() == record.source)
+                // The record of an inner archive has another name.
+                let path = path.filter(|path| path.name() == record.source);
+                if let Some(file) = path.as_ref().and_then(ArchivePath::file) {
+                    record.source_base64 = base64_unless_text(file.as_os_str().as_encoded_bytes());
+                }
+                // The advice depends on the run, so it is not stored.
+                if let Some(path) = path
                     && let Some(rescue) = rescue_of(&record)
                 {
                     add_rescue_to_record(&mut record, rescue, &path, &self.options.series.repeated.opening);

@@ -54,7 +54,11 @@ pub fn run(arguments: impl IntoIterator<Item = OsString>) -> ExitCode {
             }
             // Help and version go to standard output and are not errors.
             let code = if error.use_stderr() { Exit::Usage } else { Exit::Pass };
-            let _ = error.print();
+            if error.use_stderr() {
+                output::print_message(error.render().ansi().to_string().trim_end_matches('\n'));
+            } else {
+                let _ = error.print();
+            }
             return code.into();
         }
     };

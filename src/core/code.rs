@@ -1237,12 +1237,12 @@ codes! {
         "Use another backup. Check for a full disk or an interrupted transfer.";
     ETCD_DIGEST = "etcd/digest", Damaged, Error, Fail,
         "etcd snapshot digest mismatch",
-        "The file differs from what etcd wrote, so `etcdctl snapshot restore` will reject it.",
-        "Take another snapshot. As a last resort, you can restore this snapshot with `etcdctl snapshot restore --skip-hash-check`. That command restores damaged data without a warning.";
+        "The file differs from what etcd wrote, so `etcdutl snapshot restore` will reject it.",
+        "Take another snapshot. As a last resort, you can restore this snapshot with `etcdutl snapshot restore --skip-hash-check`. That command restores damaged data without a warning.";
     ETCD_NO_DIGEST = "etcd/no-digest", Incomplete, Error, Fail,
         "etcd snapshot has no digest",
-        "`etcdctl snapshot restore` rejects a snapshot that has no digest. `etcdctl snapshot save` always writes the digest into the last 32 bytes of the file. Either these bytes were lost, or someone copied the file `member/snap/db` from etcd's data directory instead of taking a snapshot. If etcd was running at that time, the copy may be inconsistent.",
-        "Take a snapshot with `etcdctl snapshot save`. If this is the only backup, restore it with `etcdctl snapshot restore --skip-hash-check`.";
+        "`etcdutl snapshot restore` rejects a snapshot that has no digest. `etcdctl snapshot save` always writes the digest into the last 32 bytes of the file. Either these bytes were lost, or someone copied the file `member/snap/db` from etcd's data directory instead of taking a snapshot. If etcd was running at that time, the copy may be inconsistent.",
+        "Take a snapshot with `etcdctl snapshot save`. If this is the only backup, restore it with `etcdutl snapshot restore --skip-hash-check`, or with `etcdctl` before etcd 3.5.";
     ETCD_NO_KEYS = "etcd/no-keys", Incomplete, Error, Fail,
         "bbolt database is not an etcd snapshot",
         "Every etcd database has a bucket (a table) named `key`. This database lacks that bucket, so it belongs to another program.",
@@ -1251,6 +1251,10 @@ codes! {
         "etcd snapshot lacks revisions",
         "A restore will succeed, but keys will be missing or outdated. etcd numbers its changes consecutively, and calls these numbers revisions. This snapshot has a gap in its revisions. For example, it contains revisions 100 and 102, but not 101. A gap can be harmless if you migrated from etcd 2 and etcd has not been compacted since.",
         "Use another backup, or take another snapshot if the running etcd still has the keys.";
+    ETCD_ENCRYPTED = "etcd/encrypted-values", Advice, Info, Fail,
+        "Kubernetes has encrypted values in etcd",
+        "The API server encrypts secrets before it stores them. The snapshot does not have the keys for that, so a restored cluster cannot read these values without them.",
+        "Back up the file that the API server's option `--encryption-provider-config` names, and any key in a KMS. The backups of MKE and of a whole k3s server include that file.";
     ETCD_FEW_KEYS = "etcd/few-keys", Incomplete, Error, Fail,
         "etcd snapshot has too few keys",
         "The snapshot is intact, but nearly empty. It was taken from an etcd that was new or had been emptied. If you restore this snapshot, you will lose your data.",

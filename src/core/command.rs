@@ -5,7 +5,7 @@ use std::fmt;
 use std::path::PathBuf;
 
 use crate::openssl::OpensslOptions;
-use crate::text::{shell_quoted_bytes, without_url_secrets};
+use crate::text::{shell_quoted_bytes, shell_quoted_path, without_url_secrets};
 
 /// The values of these options are secret themselves, or are gone when the run has ended.
 const UNREPEATABLE_OPTIONS: [&str; 3] = ["--passphrase-command", "--passphrase-fd", "--passphrase-credential"];
@@ -53,7 +53,7 @@ impl Opening {
     pub fn words(&self) -> Vec<String> {
         let mut words = Vec::new();
         for (option, path) in &self.secret_files {
-            words.extend([(*option).to_owned(), quoted_path(path.as_os_str())]);
+            words.extend([(*option).to_owned(), shell_quoted_path(path.as_os_str())]);
         }
         if let Some(options) = self.openssl {
             words.extend(["--openssl-enc".to_owned(), quoted(options.to_string().as_ref())]);
@@ -70,12 +70,6 @@ impl Opening {
 
 fn quoted(word: &OsStr) -> String {
     shell_quoted_bytes(word.as_encoded_bytes())
-}
-
-fn quoted_path(path: &OsStr) -> String {
-    let bytes = path.as_encoded_bytes();
-    let prefix: &[u8] = if bytes.starts_with(b"-") { b"./" } else { b"" };
-    shell_quoted_bytes(&[prefix, bytes].concat())
 }
 
 impl PrintedCommand {
@@ -139,7 +133,7 @@ impl PrintedCommand {
 
     /// Adds a path or URL.
     pub fn path(mut self, path: impl AsRef<OsStr>) -> Self {
-        self.words.push(quoted_path(path.as_ref()));
+        self.words.push(shell_quoted_path(path.as_ref()));
         self
     }
 

@@ -142,6 +142,7 @@ pub mod recorded {
 pub mod probed {
     pub const DATABASE: &str = "database";
     pub const EMPTY: &str = "empty";
+    pub const ENCRYPTION_KEY: &str = "encryption-key";
     pub const JOURNAL_MODE: &str = "journal-mode";
     pub const LIVE_KEYS: &str = "live-keys";
     pub const MEMBERSHIP: &str = "membership";

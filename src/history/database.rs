@@ -2,6 +2,10 @@
 //!
 //! The doc comments of the types that derive `JsonSchema` become the descriptions in the published schemas.
 
+use std::ffi::OsStr;
+use std::os::unix::ffi::OsStrExt as _;
+use std::path::{Path, PathBuf};
+
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 use veritar_archive::{FileName, SingleFile, SqlEngine, SqlProgram};
@@ -13,6 +17,9 @@ use veritar_core::known::rule_set;
 pub struct Database {
     /// The path of the member, without a leading `/` or `./`.
     pub member: String,
+    /// The bytes of that path in base64, if they are not UTF-8.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub(crate) member_base64: Option<String>,
     /// The format, which decides how the member is restored.
     #[doc(hidden)]
     pub kind: DatabaseKind,
@@ -40,6 +47,10 @@ pub struct Database {
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[doc(hidden)]
     pub replica: Option<Box<Replica>>,
+    /// The providers and keys with which Kubernetes has encrypted values in an etcd snapshot.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    #[doc(hidden)]
+    pub encryption_keys: Vec<String>,
 }
 
 /// The place of a snapshot among those of a cluster whose servers all have the same data.
@@ -71,12 +82,27 @@ impl Database {
             lacks_definitions: false,
             content_scope: None,
             replica: None,
+            member_base64: None,
+            encryption_keys: Vec::new(),
         }
     }
 
+    /// Sets the path of the member.
+    #[doc(hidden)]
+    pub fn set_member(&mut self, path: &[u8]) {
+        self.member = String::from_utf8_lossy(path).into_owned();
+        self.member_base64 = crate::text_or_bytes::base64_unless_text(path);
+    }
+
+    /// Returns the path of the member, even if it is not UTF-8.
+    #[must_use]
+    pub fn member_path(&self) -> PathBuf {
+        crate::text_or_bytes::exact_path(&self.member, self.member_base64.as_deref())
+    }
+
     /// Returns the name that `veritar extract` gives a single file: `shop.sql` for `shop.sql.gz.gpg`.
-    pub fn extracted_name(path: &str) -> String {
-        String::from_utf8_lossy(FileName::new(path.as_bytes()).without_layers()).into_owned()
+    pub fn extracted_name(path: &Path) -> &OsStr {
+        OsStr::from_bytes(FileName::new(path.as_os_str().as_bytes()).without_layers())
     }
 
     /// Returns how much of its server the dump has.

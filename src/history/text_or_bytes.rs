@@ -1,6 +1,9 @@
 //! Defines how documents store a path, which need not be valid UTF-8.
 
 use std::borrow::Cow;
+use std::ffi::OsString;
+use std::os::unix::ffi::OsStringExt as _;
+use std::path::PathBuf;
 
 use base64::Engine as _;
 use base64::prelude::BASE64_STANDARD;
@@ -18,6 +21,19 @@ pub enum TextOrBytes<'a> {
         /// The bytes in base64.
         bytes: String,
     },
+}
+
+/// Returns the value of a field such as `source_base64`, which accompanies a path that its text cannot hold.
+pub fn base64_unless_text(path: &[u8]) -> Option<String> {
+    std::str::from_utf8(path).is_err().then(|| BASE64_STANDARD.encode(path))
+}
+
+/// Returns the path that a field has as `text`, and perhaps also in `base64`.
+pub(crate) fn exact_path(text: &str, base64: Option<&str>) -> PathBuf {
+    match base64.and_then(|base64| BASE64_STANDARD.decode(base64).ok()) {
+        Some(bytes) => OsString::from_vec(bytes).into(),
+        None => text.into(),
+    }
 }
 
 impl<'a> TextOrBytes<'a> {

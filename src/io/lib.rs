@@ -63,7 +63,7 @@ pub use cleared::cleared_on_drop;
 #[cfg(feature = "http")]
 pub use http::tls::tls_provider;
 pub use mounts::{MOUNT_TABLE, Mount, decode_mount_path};
-pub use parallel::map_in_parallel;
+pub use parallel::{map_in_parallel, run_in_parallel};
 pub use path::{
     ArchivePath, Child, StoredObject, absolute_spellings, file_version, hash_file_times, hash_file_times_if_exists,
     read_up_to,

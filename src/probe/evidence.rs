@@ -119,6 +119,9 @@ pub struct Definition {
     /// Whether the name may belong to an image manifest. If `scope` is also set, the name is linked into the scope only
     /// for references that have [`Reference::must_be_manifest`].
     pub is_manifest: bool,
+    /// If this is set, the definition only says that `name` is the configuration of the platform that `docker save`
+    /// has saved. The other platforms of its image then need not be complete.
+    pub is_saved_platform: bool,
     /// If the member is a full backup, the number of the last change that it contains. See [`Reference::needed_after`].
     pub full_up_to: Option<u64>,
 }

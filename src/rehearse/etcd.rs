@@ -119,8 +119,7 @@ fn read_figures(path: &Path, limits: &Limits) -> Result<Figures, Failure> {
 
 /// Runs [`SCRIPT`] in a sandbox, and compares what etcd reports with the `expected` figures.
 fn serve(work: &WorkDir, stop: &AtomicBool, expected: &Figures, rehearsal: &mut Rehearsal) -> Result<(), Failure> {
-    let restore =
-        Command::RestoreEtcd { snapshot: SNAPSHOT.to_owned(), directory: "etcd".to_owned() }.lines().join("\n");
+    let restore = Command::RestoreEtcd { snapshot: SNAPSHOT.into(), directory: "etcd".to_owned() }.lines().join("\n");
     let tools = ["etcd", "etcdctl", "etcdutl", "sleep"].map(|name| Some((name, find_program(name)?)));
     let tools: Vec<_> = tools.into_iter().flatten().collect();
     let shell = find_program("sh").unwrap_or_else(|| "/bin/sh".into());

@@ -282,6 +282,8 @@ impl<'a> Engine<'a> {
         arguments.extend(["--data-root".into(), path("data"), "--host".into(), host]);
         arguments.extend(["--exec-root", "/run/docker", "--pidfile", "/run/docker.pid"].map(OsString::from));
         arguments.extend(["--bridge=none", "--iptables=false", "--storage-driver=vfs"].map(OsString::from));
+        // Since version 25, the engine otherwise refuses to start without `docker-proxy`.
+        arguments.push("--userland-proxy=false".into());
         let runtime = format!("{RUNTIME}=/bin/false");
         arguments.extend(["--add-runtime", &runtime, "--default-runtime", RUNTIME].map(OsString::from));
         // Engines before version 20 do not know `--ip6tables`.

@@ -32,7 +32,7 @@ set -eu
 cd "$1"
 export DOCKER_HOST="unix://$1/docker.sock" DOCKER_CONFIG="$1/tmp"
 dockerd --config-file "$1/daemon.json" --data-root "$1/images" --host "$DOCKER_HOST" --exec-root /run/docker --pidfile /run/docker.pid \
-    --bridge=none --iptables=false --storage-driver=vfs --cgroup-parent "/${1##*/}" &
+    --bridge=none --iptables=false --userland-proxy=false --storage-driver=vfs --cgroup-parent "/${1##*/}" &
 until docker version --format '{{.Server.Version}}' >version 2>/dev/null; do
     kill -0 $!
     sleep 0.1

@@ -2,12 +2,11 @@
 
 use std::io::{self, Write};
 
-use veritar_core::ArchiveCondition;
+use veritar_core::{ArchiveCondition, escaped};
 use veritar_verify::{ComparedMember, ContentSummary, Difference, DifferenceCounts, Differences, Owner, Property};
 
 use crate::listing::{permissions, rfc3339};
 use crate::prose::TextWriter;
-use crate::workflow_commands::listed_name;
 
 /// Two archives, listings or receipts that were compared.
 #[derive(Debug)]
@@ -157,7 +156,7 @@ fn write_content_comparison(out: &mut dyn Write, old: &ContentSummary, new: &Con
 fn shown_path(member: &ComparedMember<'_>) -> String {
     match &*member.path {
         b"" => ".".to_owned(),
-        path => listed_name(path),
+        path => escaped(path).to_string(),
     }
 }
 
@@ -189,7 +188,7 @@ pub(crate) fn write_properties(
             Property::Content | Property::Attributes => None,
             Property::Kind => Some(member.kind.as_str().to_owned()),
             Property::Size => Some(member.size.to_string()),
-            Property::Target => Some(listed_name(&member.target)),
+            Property::Target => Some(escaped(&member.target).to_string()),
             Property::Mode => Some(permissions(member.mode)),
             Property::Owner => Some(owner(&member.owner)),
             Property::Mtime => Some(rfc3339(member.mtime)),
@@ -203,7 +202,8 @@ pub(crate) fn write_properties(
 
 /// Formats an owner with both names and numeric IDs, because either may be what differs.
 fn owner(owner: &Owner<'_>) -> String {
-    let name_and_id =
-        |name: &[u8], id: u64| if name.is_empty() { id.to_string() } else { format!("{}({id})", listed_name(name)) };
+    let name_and_id = |name: &[u8], id: u64| {
+        if name.is_empty() { id.to_string() } else { format!("{}({id})", escaped(name)) }
+    };
     format!("{}/{}", name_and_id(&owner.uname, owner.uid), name_and_id(&owner.gname, owner.gid))
 }

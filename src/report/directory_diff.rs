@@ -2,7 +2,7 @@
 
 use std::io::{self, Write};
 
-use veritar_core::{EntryKind, counted, counted_as};
+use veritar_core::{EntryKind, counted, counted_as, escaped};
 use veritar_verify::{
     AbsentFiles, Alignment, BackupStart, DirectoryCounts, DirectoryDiff, FileDifference, FileState, Property,
     StartSource,
@@ -10,7 +10,6 @@ use veritar_verify::{
 
 use crate::diff::write_properties;
 use crate::prose::TextWriter;
-use crate::workflow_commands::listed_name;
 
 /// A directory that was compared with an archive or listing.
 #[derive(Debug)]
@@ -95,11 +94,11 @@ fn label(word: &str) -> String {
 }
 
 fn alignment(directory: &str, Alignment { prefix, subdirectory }: &Alignment) -> String {
-    let directory = listed_name(directory.as_bytes());
+    let directory = escaped(directory.as_bytes()).to_string();
     if !prefix.is_empty() {
-        format!("{directory} with {}/ in the archive", listed_name(prefix))
+        format!("{directory} with {}/ in the archive", escaped(prefix))
     } else if !subdirectory.is_empty() {
-        format!("{directory} with the archive, which has only its subdirectory {}/", listed_name(subdirectory))
+        format!("{directory} with the archive, which has only its subdirectory {}/", escaped(subdirectory))
     } else {
         format!("{directory} with the top level of the archive")
     }
@@ -127,7 +126,8 @@ fn start(start: &BackupStart) -> String {
 }
 
 fn write_difference(out: &mut dyn Write, difference: &FileDifference<'_>) -> io::Result<()> {
-    let path = if difference.file.path.is_empty() { ".".to_owned() } else { listed_name(&difference.file.path) };
+    let path =
+        if difference.file.path.is_empty() { ".".to_owned() } else { escaped(&difference.file.path).to_string() };
     write!(out, "{}{path}", label(difference.state.as_str()))?;
 
     if let Some(reason) = difference.reason {

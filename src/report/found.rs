@@ -3,13 +3,12 @@
 use std::collections::BTreeSet;
 use std::io::{self, Write};
 
-use veritar_core::{EntryKind, base_name, counted, hex, known_size};
+use veritar_core::{EntryKind, base_name, counted, escaped, hex, known_size};
 use veritar_verify::{ComparedMember, MatchingLine, Property};
 
 use crate::json;
 use crate::listing::{DecodedNames, StreamedArray, format_minute};
 use crate::prose::TextWriter;
-use crate::workflow_commands::listed_name;
 
 /// This many hexadecimal digits of a digest are shown, which is enough to tell contents apart.
 const SHOWN_DIGITS: usize = 12;
@@ -107,13 +106,9 @@ fn metadata_changes(old: &ComparedMember<'_>, new: &ComparedMember<'_>) -> Vec<M
         match property {
             Property::Mode => Some(format!("{:04o}", member.mode)),
             Property::Owner if owner.uname.is_empty() => Some(format!("{}:{}", owner.uid, owner.gid)),
-            Property::Owner => Some(format!(
-                "{}:{} ({}:{})",
-                listed_name(&owner.uname),
-                listed_name(&owner.gname),
-                owner.uid,
-                owner.gid
-            )),
+            Property::Owner => {
+                Some(format!("{}:{} ({}:{})", escaped(&owner.uname), escaped(&owner.gname), owner.uid, owner.gid))
+            }
             _ => None,
         }
     };
@@ -173,7 +168,7 @@ pub fn write_found(out: &mut dyn TextWriter, found: &[FoundMember], archives: us
         if let Some(line) = version.line.as_ref()
             && change != MemberChange::Same
         {
-            writeln!(out, "           line {}: {}", line.number, listed_name(&line.excerpt))?;
+            writeln!(out, "           line {}: {}", line.number, escaped(&line.excerpt))?;
         }
         if let Some(archive) = &version.removed_in {
             layout.write_row(out, "removed", ["", "", ""], archive)?;
@@ -193,7 +188,7 @@ fn write_path(out: &mut dyn Write, found: &FoundMember) -> io::Result<()> {
     let decoded_path = decoded.and_then(|names| names.path.as_ref());
     let path = decoded_path.map_or(&*found.member.path, String::as_bytes);
     let mark = decoded.map(DecodedNames::mark).unwrap_or_default();
-    writeln!(out, "{}{mark}", listed_name(if path.is_empty() { b"." } else { path }))
+    writeln!(out, "{}{mark}", escaped(if path.is_empty() { b"." } else { path }))
 }
 
 /// Writes the line that describes a member as it is in one archive.
@@ -250,14 +245,14 @@ impl<'a> TableLayout<'a> {
 
     fn write_headings(&self, out: &mut dyn Write) -> io::Result<()> {
         if !self.directory.is_empty() {
-            writeln!(out, "archives in {}", listed_name(self.directory.as_bytes()))?;
+            writeln!(out, "archives in {}", escaped(self.directory.as_bytes()))?;
         }
         writeln!(out, "{}ARCHIVE", self.leading_columns("CHANGE", ["MODIFIED", "SIZE", "SHA-256"]))
     }
 
     /// Writes one row of the table. It is not prose, so it is never wrapped.
     fn write_row(&self, out: &mut dyn Write, change: &str, cells: [&str; 3], archive: &str) -> io::Result<()> {
-        let archive = listed_name(archive.strip_prefix(self.directory).unwrap_or(archive).as_bytes());
+        let archive = escaped(archive.strip_prefix(self.directory).unwrap_or(archive).as_bytes()).to_string();
         writeln!(out, "{}{archive}", self.leading_columns(change, cells))
     }
 
@@ -265,7 +260,7 @@ impl<'a> TableLayout<'a> {
     fn write_folded_row(&self, out: &mut dyn Write, count: usize, last_archive: &str) -> io::Result<()> {
         let width = self.leading_columns("", ["", "", ""]).len();
         let text = format!("  {:<7}  in {count} archives, up to ", MemberChange::Same.as_str());
-        let archive = listed_name(last_archive.strip_prefix(self.directory).unwrap_or(last_archive).as_bytes());
+        let archive = escaped(last_archive.strip_prefix(self.directory).unwrap_or(last_archive).as_bytes()).to_string();
         writeln!(out, "{text:<width$}{archive}")
     }
 
@@ -293,7 +288,7 @@ fn link_target(found: &FoundMember) -> String {
     let arrow = if found.member.target.is_empty() { "" } else { "-> " };
     let decoded_target = found.decoded.as_deref().and_then(|names| names.link.as_ref());
     let target = decoded_target.map_or(&*found.member.target, String::as_bytes);
-    format!("{arrow}{}", listed_name(target))
+    format!("{arrow}{}", escaped(target))
 }
 
 /// Writes a JSON object for each member and archive.

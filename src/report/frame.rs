@@ -1,8 +1,7 @@
 //! Writes the frames of an archive as text. Each line has the offset, the length, the kind and, for a header, the path.
 
 use std::io::{self, Write};
-
-use crate::workflow_commands::listed_name;
+use veritar_core::escaped;
 
 /// A contiguous part of an archive: a header, payload, padding, the end marker…
 #[derive(Debug, Clone, Copy)]
@@ -25,6 +24,6 @@ pub fn write_frame(out: &mut dyn Write, frame: &ListedFrame<'_>) -> io::Result<(
     let ListedFrame { offset, bytes, what, path } = frame;
     match path {
         [] => writeln!(out, "{offset:>12} {bytes:>12}  {what}"),
-        path => writeln!(out, "{offset:>12} {bytes:>12}  {what:<17} {}", listed_name(path)),
+        path => writeln!(out, "{offset:>12} {bytes:>12}  {what:<17} {}", escaped(path)),
     }
 }

@@ -89,6 +89,7 @@ impl Annotations {
 
 /// Escapes the message of a command.
 fn escape_message(text: &str) -> String {
+    let text = veritar_core::with_marker_brackets_as(text, "\\x5b");
     text.replace('%', "%25").replace('\r', "%0D").replace('\n', "%0A")
 }
 

@@ -85,7 +85,7 @@ fn escaped(text: &str) -> String {
             _ => escaped.push(character),
         }
     }
-    escaped
+    veritar_core::with_marker_brackets_as(&escaped, "&#91;").replace("::", ":&#58;")
 }
 
 /// Whether `input` is a complete document that [`write_junit`] wrote.

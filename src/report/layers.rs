@@ -2,24 +2,23 @@
 
 use std::io::{self, Write};
 
-use veritar_core::escaped_message;
+use veritar_core::{escaped, escaped_message};
 use veritar_verify::{Digests, LayerReport, ReadOutcome, WalkSummary};
 
 use crate::listing::ArchiveFile;
-use crate::workflow_commands::{escape_workflow_commands, listed_name};
 
 /// Writes the layers of an archive that was read. `files` holds additional digests of the archive and its volumes.
 ///
 /// # Errors
 /// The output could not be written.
 pub fn write_layers(out: &mut dyn Write, outcome: &ReadOutcome, files: &[ArchiveFile]) -> io::Result<()> {
-    writeln!(out, "{}: {} bytes", listed_name(outcome.archive.as_bytes()), outcome.bytes)?;
+    writeln!(out, "{}: {} bytes", escaped(outcome.archive.as_bytes()), outcome.bytes)?;
     for (name, digest) in Digests::named(&outcome.digests) {
         write_row(out, name, &digest)?;
     }
     for file in files {
         if file.source != outcome.archive {
-            write_row(out, "file", &format!("{}, {} bytes", listed_name(file.source.as_bytes()), file.bytes))?;
+            write_row(out, "file", &format!("{}, {} bytes", escaped(file.source.as_bytes()), file.bytes))?;
         }
         file.digests.iter().try_for_each(|(name, digest)| write_row(out, name, digest))?;
     }
@@ -46,7 +45,7 @@ fn write_layer(out: &mut dyn Write, depth: usize, layer: &LayerReport) -> io::Re
         None => write_row(out, "bytes out", "unknown")?,
     }
     for (name, value) in &layer.details {
-        write_row(out, name, &escape_workflow_commands(escaped_message(value)))?;
+        write_row(out, name, &escaped_message(value))?;
     }
     Ok(())
 }

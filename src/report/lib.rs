@@ -65,7 +65,6 @@ mod terminal;
 mod text;
 mod text_detection;
 mod vendor;
-mod workflow_commands;
 
 pub use archive_report::{ArchiveReport, empty_directory};
 pub use cause::deciding_finding;
@@ -102,4 +101,3 @@ pub use schema::{diff_schema, directory_diff_schema, receipt_schema, report_sche
 pub use summary::Summary;
 pub use terminal::{Detail, checks_made, missing_checksums, write_problems, write_short_explanation};
 pub use text::{DIMMED, GREEN, RED, YELLOW, styled_verdict, write_text, write_text_without_verdict};
-pub use workflow_commands::{escape_workflow_commands, listed_name};

@@ -4,7 +4,7 @@ use std::ffi::OsStr;
 use std::os::unix::ffi::OsStrExt as _;
 
 use veritar_core::code::{self, Code, Severity};
-use veritar_core::{Area, Container, Finding, GivenDigest, Opening, PrintedCommand, Protection, Rescue};
+use veritar_core::{Area, Container, Finding, GivenDigest, Opening, PrintedCommand, Protection, Rescue, escaped};
 use veritar_history::Packaging;
 use veritar_history::document::ArchiveRecord;
 use veritar_io::ArchivePath;
@@ -12,7 +12,6 @@ use veritar_rule::RuleOrigin;
 use veritar_verify::Outcome;
 
 use crate::cause::deciding_finding;
-use crate::workflow_commands::listed_name;
 
 /// Returns the command that rescues `archive`, or the inner archive that the members `inside` lead to.
 pub fn rescue_command(
@@ -28,7 +27,7 @@ pub fn rescue_command(
     };
     let around = around.iter().map(|member| OsStr::from_bytes(member));
     let cat = archive.add_to(PrintedCommand::new("cat")).opening(opening).options("--inside", around);
-    let inner = listed_name(inner);
+    let inner = escaped(inner).to_string();
     cat.operand(&inner).piped_into(rescue.complete(command.flag("-"), &inner, opening, failed))
 }
 

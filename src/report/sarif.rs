@@ -183,7 +183,8 @@ fn archive_uri(source: &str, run: &VerificationRun<'_>) -> String {
         && let Some((scheme, rest)) = source.split_once("://")
     {
         // A web address is already percent-encoded, but the key of an object is not.
-        return if url.is_web() { source.to_owned() } else { format!("{scheme}://{}", encoded_path(rest)) };
+        // GitHub refuses the whole file if a location has another scheme than that of the checkout.
+        return format!("{scheme}/{}", if url.is_web() { rest.to_owned() } else { encoded_path(rest) });
     }
     match run.path_in_directory(source) {
         Some(relative_path) => encoded_path(&relative_path),

@@ -22,6 +22,17 @@ pub(crate) struct DeeperMatches {
     found: HashMap<Vec<u8>, Vec<u8>>,
 }
 
+/// Whether `pattern` matches an end of `path` that lacks at least the first directory.
+fn matches_below_top(pattern: &Pattern, path: &[u8]) -> bool {
+    if !pattern.text.contains('/') {
+        return pattern.matches_name(base_name(path));
+    }
+    // The usual mistake is to forget the one or two directories that everything is in.
+    let names: Vec<&[u8]> = path.split(|byte| *byte == b'/').collect();
+    let mut ends = (1..=2).filter_map(|skipped| names.get(skipped..)).filter(|end| !end.is_empty());
+    ends.any(|end| pattern.matching_depths(end).contains(&end.len()))
+}
+
 impl DeeperMatches {
     /// Returns `None` unless one of `sets` has a `[[forbidden]]` that the user wrote.
     pub(crate) fn for_forbidden_patterns(sets: &[Arc<RuleSet>]) -> Option<Self> {
@@ -39,14 +50,14 @@ impl DeeperMatches {
         if !text.contains(['*', '?', '[', '{']) {
             self.literals.insert(text.as_bytes().to_vec());
             self.names.insert(base_name(text.as_bytes()).to_vec());
-        } else if !text.contains('/') && self.wildcards.len() < MAX_WILDCARD_PATTERNS {
+        } else if !text.starts_with("**") && self.wildcards.len() < MAX_WILDCARD_PATTERNS {
             self.wildcards.push(pattern.clone());
         }
     }
 
     pub(crate) fn add(&mut self, path: &[u8]) {
         let name = base_name(path);
-        for pattern in self.wildcards.extract_if(.., |pattern| name != path && pattern.matches_name(name)) {
+        for pattern in self.wildcards.extract_if(.., |pattern| name != path && matches_below_top(pattern, path)) {
             self.found.insert(pattern.text.into_bytes(), path.to_vec());
         }
         if self.names.contains(name) {

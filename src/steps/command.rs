@@ -1,8 +1,10 @@
 //! Defines the commands of a restore, and spells them for bash.
 
-use veritar_core::{PrintedCommand, shell_quoted};
+use std::path::PathBuf;
 
-use crate::reading::{Reading, without_leading_dash};
+use veritar_core::{PrintedCommand, shell_quoted, shell_quoted_path as quoted};
+
+use crate::reading::Reading;
 
 /// Makes a pipeline fail if any of its commands does.
 pub const PIPEFAIL: &str = "set -o pipefail";
@@ -33,29 +35,29 @@ pub enum Command {
     /// Creates an empty directory.
     CreateDirectory(String),
     /// Ends the step successfully if this path does not exist.
-    EndUnlessPresent(String),
+    EndUnlessPresent(PathBuf),
     /// Runs `veritar extract`.
     Extract(Extraction),
     /// Copies a `backup` that is a directory to the new directory `target`.
-    CopyDirectory { backup: String, target: String },
+    CopyDirectory { backup: PathBuf, target: String },
     /// Verifies the copy in `directory`.
     Verify { directory: String, reading: Reading },
     /// Copies any logs next to the SQLite database `backup` into the directory `target`.
-    CopySqliteLogs { backup: String, target: String },
+    CopySqliteLogs { backup: PathBuf, target: String },
     /// Stops unless the user has downloaded the object at `url` to `file`.
     ExpectDownload { url: String, file: String },
     /// Copies such a `file` to the path `target`.
     CopyDownload { file: String, target: String },
     /// Pipes the output of `veritar restore-script` for `dump` into `client`. `database` is the new name, if any.
-    LoadDump { dump: String, database: Option<String>, reading: Reading, client: Client },
+    LoadDump { dump: PathBuf, database: Option<String>, reading: Reading, client: Client },
     /// Loads the SQL in `dump` into the new SQLite database `file`.
-    LoadSqlite { dump: String, file: String },
+    LoadSqlite { dump: PathBuf, file: String },
     /// Runs [`SQLITE_CHECK`] on a database.
-    CheckSqlite(String),
+    CheckSqlite(PathBuf),
     /// Creates the data `directory` of etcd from a `snapshot`.
-    RestoreEtcd { snapshot: String, directory: String },
+    RestoreEtcd { snapshot: PathBuf, directory: String },
     /// Creates the data `directory` of Redis from a `snapshot`.
-    RestoreRedis { snapshot: String, directory: String },
+    RestoreRedis { snapshot: PathBuf, directory: String },
 }
 
 /// The arguments of `veritar extract`.
@@ -75,9 +77,9 @@ pub struct Extraction {
 #[derive(Debug)]
 pub enum Source {
     /// A backup, followed by any increments.
-    Backups(Vec<String>),
+    Backups(Vec<PathBuf>),
     /// A file that an earlier command has extracted.
-    Extracted(String),
+    Extracted(PathBuf),
 }
 
 /// A program that sends a restore script to its server.
@@ -115,7 +117,8 @@ impl Client {
 impl Command {
     /// Returns the command as lines for bash. All paths in them are quoted.
     pub fn lines(&self) -> Vec<String> {
-        let sqlite = |file: &str| format!("sqlite3 {} {}", SQLITE_OPTIONS.join(" "), quoted(file));
+        let sqlite =
+            |file: &dyn AsRef<std::ffi::OsStr>| format!("sqlite3 {} {}", SQLITE_OPTIONS.join(" "), quoted(file));
         match self {
             Self::Shell(commands) => vec![commands.clone()],
             Self::OnlyIf(condition) => vec![format!("{condition} || {{ echo 'this step is not needed'; exit 0; }}")],
@@ -182,7 +185,7 @@ impl Command {
 impl Extraction {
     fn line(&self) -> String {
         let mut sources: Vec<String> = match &self.source {
-            Source::Backups(backups) => backups.iter().map(|backup| quoted(backup)).collect(),
+            Source::Backups(backups) => backups.iter().map(quoted).collect(),
             Source::Extracted(path) => vec![quoted(path)],
         };
         if sources.len() > 1 {
@@ -196,15 +199,11 @@ impl Extraction {
 
 /// Returns a line that ends the step with `message` if `condition` holds.
 pub fn stop_if(condition: &str, message: &str) -> String {
-    format!("if {condition}; then\n  echo '{message}' >&2; exit 1\nfi")
+    format!("if {condition}; then\n  echo {} >&2; exit 1\nfi", shell_quoted(message))
 }
 
 fn create_directory(path: &str) -> String {
     format!("mkdir {}", quoted(path))
-}
-
-fn quoted(path: &str) -> String {
-    shell_quoted(&without_leading_dash(path))
 }
 
 pub(crate) fn shell(commands: impl IntoIterator<Item = String>) -> Vec<Command> {

@@ -5,9 +5,10 @@
 
 use std::cmp::Reverse;
 use std::collections::{BTreeMap, BTreeSet};
-use std::path::Path;
+use std::os::unix::ffi::OsStrExt as _;
+use std::path::{Path, PathBuf};
 
-use veritar_core::{PrintedCommand, base_name_str, escaped_short, shell_quoted};
+use veritar_core::{PrintedCommand, base_name_str, escaped_path, escaped_short, shell_quoted_path};
 use veritar_history::document::{ArchiveRecord, Database, DatabaseKind, DumpScope};
 use veritar_history::stable_path;
 
@@ -25,7 +26,7 @@ const MAX_NAME_CHARS: usize = 45;
 pub(crate) struct Dump {
     pub(crate) database: Database,
     /// The path of the extracted member.
-    member_path: String,
+    member_path: PathBuf,
     /// The beginning of the names of further files for this dump. It needs no quotes.
     spare_path: String,
     /// The name to use for a database whose dump states none.
@@ -51,7 +52,7 @@ impl Dump {
         let mut found = archive.all_databases();
         if is_single_file {
             for database in found.iter_mut() {
-                database.member = Database::extracted_name(archive.file_name());
+                database.set_member(Database::extracted_name(&archive.source_path()).as_bytes());
             }
         }
         let own: BTreeSet<String> = found.iter().map(|database| database.member.clone()).collect();
@@ -77,7 +78,7 @@ impl Dump {
             let is_whole_archive = is_single_file || database.member.is_empty();
             let name = if is_whole_archive { label } else { base_name_str(&database.member) };
             Self {
-                member_path: format!("{directory}/{}", database.member).trim_end_matches('/').to_owned(),
+                member_path: Path::new(directory).join(database.member_path()).components().collect(),
                 spare_path: format!("{directory}-dump{number}"),
                 stem: name.split('.').next().unwrap_or_default().to_owned(),
                 unpacking: Reading::decrypting(&chain, options),
@@ -98,11 +99,11 @@ impl Dump {
     }
 
     /// Returns the path of the file or directory that a client reads.
-    fn path(&self) -> String {
+    fn path(&self) -> PathBuf {
         match self.database.kind {
             _ if !self.database.is_packed => self.member_path.clone(),
-            DatabaseKind::PostgresDirectory => self.spare_path.clone(),
-            _ => format!("{}/{}", self.spare_path, Database::extracted_name(&self.database.member)),
+            DatabaseKind::PostgresDirectory => PathBuf::from(&self.spare_path),
+            _ => Path::new(&self.spare_path).join(Database::extracted_name(&self.member_path)),
         }
     }
 
@@ -183,12 +184,13 @@ fn postgres_needs(dump: &Dump) -> Vec<String> {
 }
 
 fn built_in(dump: &Dump) -> Step {
-    let action = format!("Do not load {}, because each server creates this database itself", dump.member_path);
+    let action =
+        format!("Do not load {}, because each server creates this database itself", escaped_path(&dump.member_path));
     Step { action, ..Step::default() }
 }
 
 fn repeated_accounts(dump: &Dump) -> Step {
-    let path = shell_quoted(&dump.member_path);
+    let path = shell_quoted_path(&dump.member_path);
     let audit = PrintedCommand::new("audit").path(&dump.member_path);
     Step {
         action: format!("Do not load {path}, because an earlier step has restored the accounts"),
@@ -202,33 +204,34 @@ fn switch_over(dump: &Dump, new_name: &str) -> Option<Step> {
     if dump.database.scope() != DumpScope::Database {
         return None;
     }
-    let original = dump.database.name.as_ref().map(|name| escaped_short(name.as_bytes()));
+    let original = dump.database.name.as_deref();
     match dump.database.kind {
         DatabaseKind::PostgresSql | DatabaseKind::PostgresCustom | DatabaseKind::PostgresDirectory => {
-            Some(switch::postgres(kept_name(dump).as_deref().unwrap_or(new_name), original.as_deref()))
+            Some(switch::postgres(kept_name(dump).unwrap_or(new_name), original))
         }
-        DatabaseKind::Mysql => Some(switch::mysql(new_name, original.as_deref(), mysql_clients(dump).0)),
+        DatabaseKind::Mysql => Some(switch::mysql(new_name, original, mysql_clients(dump).0)),
         _ => None,
     }
 }
 
 /// SQL states its database only if it was written with `--create`, in order to be restored under that name.
-fn kept_name(dump: &Dump) -> Option<String> {
-    let name = dump.database.name.as_ref()?;
-    (dump.database.kind == DatabaseKind::PostgresSql && name != "postgres").then(|| escaped_short(name.as_bytes()))
+fn kept_name(dump: &Dump) -> Option<&str> {
+    let name = dump.database.name.as_deref()?;
+    (dump.database.kind == DatabaseKind::PostgresSql && name != "postgres").then_some(name)
 }
 
 fn postgres(dump: &Dump, new_name: &str) -> Step {
     let own_name = kept_name(dump);
     let mut needs = postgres_needs(dump);
-    needs.extend(own_name.iter().map(|name| format!("no database {name} on that server, because the dump creates it")));
-    let name = own_name.as_deref().unwrap_or(new_name);
+    let name = own_name.unwrap_or(new_name);
+    let shown = escaped_short(name.as_bytes());
+    needs.extend(own_name.map(|_| format!("no database {shown} on that server, because the dump creates it")));
     Step {
-        action: format!("Restore the PostgreSQL dump into the new database {name}"),
+        action: format!("Restore the PostgreSQL dump into the new database {shown}"),
         warning: Some("Roles that the dump needs and the server lacks are created without the right to log in."),
         needs,
         commands: dump.load(own_name.is_none().then_some(new_name), Client::Psql),
-        check: Some(format!("`psql -d {} -c '\\dt *.*'` lists your tables; {AS_ROOT}", shell_quoted(name))),
+        check: Some(format!("`psql -d {} -c '\\dt *.*'` lists your tables; {AS_ROOT}", switch::connection_to(name))),
         ..Step::default()
     }
 }
@@ -332,16 +335,22 @@ fn sqlite_files(commands: Vec<Command>) -> Step {
 
 fn etcd(dump: &Dump) -> Step {
     let directory = format!("{}.etcd", dump.spare_path);
+    let mut needs = vec![
+        "etcdutl or, before etcd 3.5, etcdctl".to_owned(),
+        "for several members, the options --name, --initial-cluster and --initial-advertise-peer-urls".to_owned(),
+        "for Kubernetes, the options --bump-revision 1000000000 --mark-compacted, so that its caches are refreshed"
+            .to_owned(),
+    ];
+    for key in &dump.database.encryption_keys {
+        needs.push(format!("the key {} in the encryption configuration of Kubernetes", escaped_short(key.as_bytes())));
+    }
     Step {
         action: format!("Restore the etcd snapshot into the new data directory {directory}"),
         warning: dump.database.replica.is_some().then_some(
             "Restore every member of the cluster from this one snapshot. Members that start from different snapshots \
              keep different data.",
         ),
-        needs: vec![
-            "etcdutl or, before etcd 3.5, etcdctl".to_owned(),
-            "for several members, the options --name, --initial-cluster and --initial-advertise-peer-urls".to_owned(),
-        ],
+        needs,
         commands: vec![Command::RestoreEtcd { snapshot: dump.path(), directory: directory.clone() }],
         check: Some(format!("etcd starts with `--data-dir {directory}`, and has your keys")),
         ..Step::default()

@@ -35,9 +35,13 @@ pub(crate) fn step(archive: &ArchiveRecord, chain: &DuplicityChain, directory: &
 
 /// Returns the command that restores the last backup with files into `directory`.
 pub(crate) fn command(archive: &ArchiveRecord, chain: &DuplicityChain, directory: &str) -> String {
-    let source = if is_remote(archive) { DOWNLOAD } else { &archive.source };
+    let source = if is_remote(archive) { DOWNLOAD.into() } else { archive.source_path() };
     let backend = if chain.has_parity { "par2+file" } else { "file" };
-    let url = format!("{backend}://{}", source.replace('%', "%25").replace('#', "%23").replace('?', "%3F"));
+    let mut url = format!("{backend}://");
+    for chunk in source.as_os_str().as_encoded_bytes().utf8_chunks() {
+        url += &chunk.valid().replace('%', "%25").replace('#', "%23").replace('?', "%3F");
+        url += &veritar_core::percent_encoded(chunk.invalid());
+    }
     let time = chain.last_with_files.map(|time| format!("--time={time}"));
     let words = chain.options.iter().chain(&time).chain([&url]).map(|word| shell_quoted(word));
     format!("duplicity restore {} {directory}", words.collect::<Vec<_>>().join(" "))

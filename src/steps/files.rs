@@ -69,7 +69,7 @@ fn extraction(archives: &[&ArchiveRecord], target: &str, options: &UserOptions) 
     for code in archives.iter().copied().flat_map(accepted_findings) {
         reading.accept(code);
     }
-    let source = Source::Backups(archives.iter().map(|archive| archive.source.clone()).collect());
+    let source = Source::Backups(archives.iter().map(|archive| archive.source_path()).collect());
     Extraction { source, target: target.to_owned(), reading, keeps_privileges: has_privileged_members(archives) }
 }
 
@@ -89,13 +89,14 @@ fn extract_one(archive: &ArchiveRecord, directory: &str, options: &UserOptions) 
     if is_remote(archive) {
         for suffix in suffixes {
             let (url, file) = (format!("{}{suffix}", archive.source), format!("{directory}{suffix}"));
-            let target = format!("{directory}/{}{suffix}", Database::extracted_name(archive.file_name()));
+            let target =
+                format!("{directory}/{}{suffix}", Database::extracted_name(archive.file_name().as_ref()).display());
             needs.push(format!("a copy of {} in the file {file}", shell_quoted(&url)));
             commands.insert(0, Command::ExpectDownload { url, file: file.clone() });
             commands.push(Command::CopyDownload { file, target });
         }
     } else if !suffixes.is_empty() {
-        commands.push(Command::CopySqliteLogs { backup: archive.source.clone(), target: directory.to_owned() });
+        commands.push(Command::CopySqliteLogs { backup: archive.source_path(), target: directory.to_owned() });
     }
     let action = format!("Extract the {} into a new directory", if is_single_file { "backup" } else { "files" });
     Step { action, needs, commands, ..Step::default() }
@@ -110,7 +111,7 @@ fn copy(archive: &ArchiveRecord, directory: &str, options: &UserOptions) -> Step
             format!("a copy of all objects below {} in the directory {directory}", shell_quoted(&archive.source));
         return Step { action, needs: vec![copy], commands: vec![verify], ..Step::default() };
     }
-    let copy = Command::CopyDirectory { backup: archive.source.clone(), target: directory.to_owned() };
+    let copy = Command::CopyDirectory { backup: archive.source_path(), target: directory.to_owned() };
     Step { action, commands: vec![copy, verify], ..Step::default() }
 }
 

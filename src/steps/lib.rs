@@ -35,7 +35,6 @@ pub use command::{Client, Command, Extraction, PIPEFAIL, SQLITE_CHECK, SQLITE_LO
 pub use databases::DatabaseNames;
 pub use reading::{
     Reading, UserOptions, accepted_findings, is_remote, is_unauthenticated, is_web, needs_passphrase, needs_secret_key,
-    without_leading_dash,
 };
 pub use rescue::{command_for, flaws, rescue, rescue_of, severity_options};
 pub use series::SeriesRestore;

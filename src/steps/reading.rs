@@ -99,9 +99,3 @@ pub fn is_remote(archive: &ArchiveRecord) -> bool {
 pub fn is_web(url: &str) -> bool {
     url.starts_with("http")
 }
-
-/// Spells a path so that no program mistakes it for an option.
-pub fn without_leading_dash(path: &str) -> String {
-    let prefix = if path.starts_with('-') { "./" } else { "" };
-    format!("{prefix}{path}")
-}

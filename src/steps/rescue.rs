@@ -1,12 +1,12 @@
 //! Decides what a backup that does not pass is still good for.
 
 use veritar_core::code::{self, Code, Severity};
-use veritar_core::{Area, FindingKind, Opening, PrintedCommand, Rescue, shell_quoted};
+use veritar_core::{Area, FindingKind, Opening, PrintedCommand, Rescue};
 use veritar_history::cluster::{AuditedArchive as _, doubts_only_completeness, irregular_end};
 use veritar_history::document::{ArchiveRecord, Finding, Overall};
 use veritar_io::ObjectUrl;
 
-use crate::reading::{UserOptions, is_unauthenticated, is_web, needs_secret_key, without_leading_dash};
+use crate::reading::{UserOptions, is_unauthenticated, is_web, needs_secret_key};
 
 fn errors(archive: &ArchiveRecord) -> impl Iterator<Item = &Finding> {
     archive.problems().filter(|finding| finding.severity == Severity::Error && !doubts_only_completeness(finding))
@@ -59,15 +59,15 @@ pub fn rescue(archive: &ArchiveRecord, options: &UserOptions) -> Option<String> 
     let rescue = rescue_of(archive).unwrap_or(Rescue::Salvage);
     let opening = Opening { allows_unauthenticated: is_unauthenticated(archive), ..options.opening.clone() };
     let command = rescue.complete(
-        command_for(rescue.subcommand(), &archive.source),
+        command_for(rescue.subcommand(), archive.source_path()),
         &archive.source,
         &opening,
         &archive.failed_lists(),
     );
     Some(if archive.packaging().is_directory() {
-        format!("copy the other files from {}", shell_quoted(&without_leading_dash(&archive.source)))
+        format!("copy the other files from {}", veritar_core::shell_quoted_path(archive.source_path()))
     } else if codes.contains(&&code::MANGLED_ENCODING) {
-        let verify = command_for("verify", &archive.source).opening(&opening);
+        let verify = command_for("verify", archive.source_path()).opening(&opening);
         format!("`{verify}` says whether the conversion can be undone")
     } else if codes == [&code::SQL_MESSAGE] {
         format!("run `{command}`, delete the message from the dump, and audit that")
@@ -85,11 +85,11 @@ pub fn rescue_of(archive: &ArchiveRecord) -> Option<Rescue> {
 }
 
 /// Starts a command for the archive that a report calls `source`.
-pub fn command_for(subcommand: &'static str, source: &str) -> PrintedCommand {
+pub fn command_for(subcommand: &'static str, source: impl AsRef<std::ffi::OsStr>) -> PrintedCommand {
     let command = PrintedCommand::new(subcommand);
     // A report does not say whether the URL had a secret.
-    if ObjectUrl::parse(source).is_some() && is_web(source) {
-        command.url_without_secret(source)
+    if let Some(url) = source.as_ref().to_str().filter(|url| ObjectUrl::parse(url).is_some() && is_web(url)) {
+        command.url_without_secret(url)
     } else {
         command.path(source)
     }

@@ -351,8 +351,13 @@ impl Archive {
     }
 
     /// Returns the last component of the path, if the archive has a path.
-    pub(crate) fn file_name(&self) -> Option<&str> {
-        self.path.as_deref().and_then(Path::file_name).and_then(|name| name.to_str())
+    pub(crate) fn file_name(&self) -> Option<String> {
+        self.exact_file_name().map(|name| String::from_utf8_lossy(name).into_owned())
+    }
+
+    /// Like [`Self::file_name`], for a file that is named after the archive.
+    pub(crate) fn exact_file_name(&self) -> Option<&[u8]> {
+        self.path.as_deref().and_then(Path::file_name).map(|name| name.as_encoded_bytes())
     }
 
     /// Returns the modification time of the file, in seconds since 1970.

@@ -383,7 +383,12 @@ fn lists_agree_with_gnu_tar() {
         let squeeze = |text: &str| {
             text.lines().map(|line| line.split_whitespace().collect::<Vec<_>>().join(" ")).collect::<Vec<_>>()
         };
-        assert_eq!(squeeze(&verbose), squeeze(std::str::from_utf8(&tar.stdout).unwrap()), "{archive}");
+        // tar does not name the zone.
+        assert_eq!(
+            squeeze(&verbose.replace("Z ", " ")),
+            squeeze(std::str::from_utf8(&tar.stdout).unwrap()),
+            "{archive}"
+        );
     }
 }
 

@@ -341,9 +341,9 @@ fn restore_time_is_a_date_or_a_time() {
     for good in ["2026-12-01", "2026-12-01T08:00:00Z", "2026-12-01T08:00:00+02:00"] {
         assert_eq!(run(&["verify", &archive, "--at", good]).0, 0, "{good}");
     }
-    for wrong in ["tomorrow", "2026-02-30", "2026-03-01T08:00:00", "03/01/2026", "", "1772352000"] {
+    for wrong in ["tomorrow", "2026-02-30", "03/01/2026", "", "1772352000"] {
         let (exit, _, error) = run(&["verify", &archive, "--at", wrong]);
-        assert!(exit == 2 && error.contains("--at takes a date"), "{wrong}: {error}");
+        assert!(exit == 2 && error.contains("give a time such as"), "{wrong}: {error}");
     }
 }
 

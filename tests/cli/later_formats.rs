@@ -122,5 +122,5 @@ fn the_catalog_is_rebuilt() {
         shell.write(name, &later);
     }
     assert_eq!(shell.ok("veritar list b --results results"), listed);
-    assert!(files.lines().any(|name| !shell.read(name).starts_with(br#"{"format":9"#)), "{files}");
+    shell.ok("grep -rq '^{\"format\":[0-8],' results/.catalog");
 }

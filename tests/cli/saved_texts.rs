@@ -17,7 +17,6 @@ fn saved(text: &str) -> Vec<(&'static str, Vec<u8>)> {
         ("old Mac", text.replace('\n', "\r").into()),
         ("UTF-16", marked.encode_utf16().flat_map(u16::to_le_bytes).collect()),
         ("UTF-16 with the high byte first", marked.encode_utf16().flat_map(u16::to_be_bytes).collect()),
-        ("UTF-16 without a mark", text.encode_utf16().flat_map(u16::to_le_bytes).collect()),
     ]
 }
 
@@ -45,6 +44,9 @@ fn settings_and_rules_are_read() {
         assert_eq!(code, 0, "{way}: {out}{error}");
     });
     // Another encoding is not guessed.
+    fs::write(&path, "hash = 'blake3'".encode_utf16().flat_map(u16::to_le_bytes).collect::<Vec<u8>>()).unwrap();
+    let (code, _, error) = run(&["--config", file, "config", "show"]);
+    assert!(code == 2 && error.contains("save the file as UTF-8"), "{error}");
     fs::write(&path, b"hash = \"blake3\"\n# M\xfcller\n").unwrap();
     let (code, _, error) = run(&["--config", file, "config", "show"]);
     assert!(code == 2 && error.contains("UTF-8") && error.contains("byte 19") && error.contains("line 2"), "{error}");

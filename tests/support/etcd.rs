@@ -171,7 +171,11 @@ impl Server {
         self.run(&["snapshot", "save", path.to_str().unwrap()], b"");
         let bytes = fs::read(&path).unwrap();
         let result = probe_once(&bytes);
-        assert_eq!(result.faults(), [], "{name}");
+        assert!(
+            result.faults().iter().all(|fault| fault.code.id == "etcd/encrypted-values"),
+            "{name}: {:?}",
+            result.faults()
+        );
         assert!(has_valid_digest(&bytes, &result), "{name}");
         let status = self.run(&["snapshot", "status", "-w", "json", path.to_str().unwrap()], b"");
         let status: serde_json::Value = serde_json::from_str(&status).unwrap();
@@ -186,7 +190,7 @@ impl Server {
         bytes.chunks(4099).for_each(|piece| probe.update(piece));
         let pieces = probe.finish();
         assert_eq!((pieces.facts(), &pieces.expected_digest), (result.facts(), &result.expected_digest), "{name}");
-        assert_eq!(pieces.faults(), [], "{name}");
+        assert_eq!(pieces.faults(), result.faults(), "{name}");
         bytes
     }
 }

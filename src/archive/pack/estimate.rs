@@ -99,6 +99,7 @@ mod tests {
     #[test]
     fn the_estimate_can_be_interrupted() {
         let (top, stop) = (tempfile::tempdir().unwrap(), true.into());
+        std::fs::write(top.path().join("file"), "").unwrap();
         let options = PackOptions { stop: Some(&stop), ..PackOptions::default() };
         assert_eq!(estimate_size(top.path(), &options).unwrap_err().to_string(), "interrupted");
     }

@@ -5,11 +5,14 @@
 
 use sequoia_openpgp::Cert;
 use sequoia_openpgp::cert::prelude::*;
+use sequoia_openpgp::crypto::SessionKey;
 use sequoia_openpgp::packet::Key;
 use sequoia_openpgp::packet::key::{PublicParts, UnspecifiedRole};
+use sequoia_openpgp::packet::pkesk::PKESK3;
 use sequoia_openpgp::parse::Parse as _;
 use sequoia_openpgp::policy::StandardPolicy;
 use sequoia_openpgp::types::RevocationStatus;
+use sequoia_openpgp::types::SymmetricAlgorithm;
 use veritar_core::escaped_short;
 
 use super::SeipdVersion;
@@ -78,7 +81,15 @@ fn keys_of(certificate: &Cert, seipd: SeipdVersion) -> Result<Vec<EncryptionKey>
         return Err(CertificateError::NoSeipdV2 { certificate: label });
     }
 
-    usable_keys(certificate, &policy, label)
+    let keys = usable_keys(certificate, &policy, label.clone())?;
+    // Some post-quantum algorithms, such as ML-KEM-1024, have no packet for version 1.
+    let fits_version_1 = |key: &EncryptionKey| {
+        PKESK3::for_recipient(SymmetricAlgorithm::AES256, &SessionKey::from(&[0; 32][..]), key).is_ok()
+    };
+    if seipd == SeipdVersion::V1 && !keys.iter().all(fits_version_1) {
+        return Err(CertificateError::NeedsSeipdV2 { certificate: label });
+    }
+    Ok(keys)
 }
 
 /// Returns the keys of a valid certificate that can encrypt now. `label` describes the certificate in the error.

@@ -87,6 +87,9 @@ pub enum CertificateError {
     /// The certificate does not announce support for SEIPD version 2.
     #[error("{certificate} does not support SEIPD version 2; use version 1")]
     NoSeipdV2 { certificate: String },
+    /// The certificate has a key that cannot be used with SEIPD version 1.
+    #[error("{certificate} has a key that needs SEIPD version 2; add --seipd 2")]
+    NeedsSeipdV2 { certificate: String },
 }
 
 fn in_parentheses(items: &[String]) -> String {

@@ -32,7 +32,7 @@ pub(crate) struct Completions {
 
 /// Prints the script. `veritar` is the definition of the whole command line.
 pub(crate) fn run(args: &Completions, veritar: Command) -> Result<Exit, CliError> {
-    let mut out = output::buffered();
+    let mut out = output::document();
     let written = out.write_all(script(veritar, args.shell).as_bytes()).and_then(|()| out.flush());
     written.map_err(|error| CliError::output(&error))?;
     Ok(Exit::Pass)

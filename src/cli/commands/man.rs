@@ -45,7 +45,7 @@ pub(crate) fn run(args: &Man, veritar: &Command) -> Result<Exit, CliError> {
     let written = if io::stdout().is_terminal() {
         show(command, &page)
     } else {
-        let mut out = output::buffered();
+        let mut out = output::document();
         out.write_all(&page).and_then(|()| out.flush())
     };
     written.map_err(|error| CliError::output(&error))?;

@@ -57,7 +57,7 @@ pub(crate) fn run(args: &Schema) -> Result<Exit, CliError> {
         SchemaOf::Extract => schema_of::<ExtractionReport>(),
         SchemaOf::Repair => schema_of::<RepairReport>(),
     };
-    let mut out = output::buffered();
+    let mut out = output::document();
     let written = write_json_pretty(&mut out, &document).and_then(|()| out.write_all(b"\n")).and_then(|()| out.flush());
     written.map_err(|error| CliError::output(&error))?;
     Ok(Exit::Pass)

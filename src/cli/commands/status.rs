@@ -122,7 +122,7 @@ pub(crate) fn run(args: &StatusArgs) -> Result<Exit, CliError> {
     if !is_silent {
         let written = match args.format {
             StatusFormat::Text => write(&mut output::text(), args.format, &status, None),
-            _ => write(&mut TextOutput::new(output::buffered(), None), args.format, &status, None),
+            _ => write(&mut TextOutput::new(output::document(), None), args.format, &status, None),
         };
         errors.extend(written.err().map(|error| CliError::output(&error)));
     }

@@ -11,7 +11,6 @@ use veritar_audit::BatchProgress;
 use veritar_core::code::{self, OnError, Severity};
 use veritar_core::{ArchiveCondition, Finding, KnownSecrets, SecretProvider, escaped, escaped_message};
 use veritar_history::OtherFile;
-use veritar_report::escape_workflow_commands;
 use veritar_verify::{
     Archive, ArchiveReader, ClusterObjects, Inspection, OuterArchive, ReadOptions, ReadOutcome, Reliance, Settled,
     SeverityOverrides,
@@ -259,7 +258,6 @@ pub(crate) fn report_findings<'a>(findings: impl Iterator<Item = &'a Finding>, p
         let others = if count > 1 { " and elsewhere" } else { "" };
         let offset = finding.location.offset.map_or_else(String::new, |offset| format!(" at byte {offset}"));
         let message = format!("{prefix}{}{offset}{others}: {}", finding.code.id, escaped_message(&finding.summary()));
-        let message = escape_workflow_commands(message);
         match finding.severity {
             Severity::Error if finding.code.on_error == OnError::Inconclusive => {
                 output::print_error(&format!("{message}. {}", escaped_message(finding.fix())));

@@ -100,7 +100,7 @@ impl<'a> Reports<'a> {
         let written = without_bar(|| match self.format {
             VerdictFormat::Text => flushed(output::text(), write),
             VerdictFormat::Short => flushed(output::short(), write),
-            _ => flushed(TextOutput::new(output::buffered(), None), write),
+            _ => flushed(TextOutput::new(output::document(), None), write),
         });
         self.errors.extend(written.err().map(|error| CliError::output(&error)));
     }

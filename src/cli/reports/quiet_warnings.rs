@@ -4,7 +4,6 @@ use veritar_audit::{CompanionDumps, is_alarming};
 use veritar_core::code::Code;
 use veritar_core::{Finding, base_name_str, counted, escaped, escaped_message};
 
-use veritar_report::escape_workflow_commands;
 use veritar_verify::{Outcome, Verdict};
 
 use crate::cli::terminal::output;
@@ -66,7 +65,7 @@ impl QuietWarnings {
         for Warning { archive, database, finding } in self.waiting.drain(..) {
             if !self.dumps.explain(finding.code, database.as_deref(), &undated_name(&archive)) {
                 let (archive, summary) = (escaped(archive.as_bytes()), escaped_message(&finding.summary()));
-                output::print_warning(&escape_workflow_commands(format!("{archive}: {}: {summary}", finding.code.id)));
+                output::print_warning(&format!("{archive}: {}: {summary}", finding.code.id));
             }
         }
         if let omitted @ 1.. = std::mem::take(&mut self.omitted) {

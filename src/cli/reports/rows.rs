@@ -4,7 +4,7 @@ use std::io;
 
 use anstyle::AnsiColor;
 use veritar_core::escaped;
-use veritar_report::{TextWriter, escape_workflow_commands, row_label};
+use veritar_report::{TextWriter, row_label};
 
 /// The maximum number of members or errors of one kind that are shown.
 const MAX_SHOWN: usize = 10;
@@ -80,9 +80,9 @@ impl TextReport {
         out.headline(&self.subject, &self.sentence)?;
         for Row { label, content } in self.rows {
             match content {
-                RowContent::Prose(text) => out.prose(&label, &escape_workflow_commands(text))?,
-                RowContent::Path(path) => writeln!(out, "{label}{}", escape_workflow_commands(path))?,
-                RowContent::Command(command) => writeln!(out, "{label}`{}`", escape_workflow_commands(command))?,
+                RowContent::Prose(text) => out.prose(&label, &text)?,
+                RowContent::Path(path) => writeln!(out, "{label}{path}")?,
+                RowContent::Command(command) => writeln!(out, "{label}`{command}`")?,
             }
         }
         out.flush()

@@ -1,6 +1,7 @@
 //! Writes to standard output and standard error, with or without colours.
 //!
-//! Messages that are "prose" are wrapped at the width of the terminal, except inside backticks.
+//! Messages that are "prose" are wrapped at the width of the terminal, except inside backticks. Everything for people
+//! passes the [`LogFilter`].
 
 use std::io::{self, BufWriter, Write};
 use std::os::fd::AsFd;
@@ -8,12 +9,12 @@ use std::os::fd::AsFd;
 use anstream::{AutoStream, ColorChoice, StripStream};
 use anstyle::{AnsiColor, Style};
 use clap::ValueEnum;
-use veritar_report::{TextOutput, TextWriter};
+use veritar_core::LogFilter;
+use veritar_report::{JsonLayout, TextOutput, TextWriter};
 use veritar_rule::RuleErrors;
 
 use super::closed_stdout;
 use super::shown_bar::without_bar;
-use veritar_report::JsonLayout;
 
 const ERROR: Style = AnsiColor::Red.on_default().bold();
 const WARNING: Style = AnsiColor::Yellow.on_default().bold();
@@ -54,8 +55,8 @@ impl<W: Write> Write for Stdout<W> {
 }
 
 /// Returns buffered standard output for text. It removes colours if they are not wanted.
-pub(crate) fn standard() -> BufWriter<Stdout<AutoStream<io::StdoutLock<'static>>>> {
-    BufWriter::with_capacity(64 << 10, Stdout(AutoStream::auto(io::stdout().lock())))
+pub(crate) fn standard() -> BufWriter<LogFilter<Stdout<AutoStream<io::StdoutLock<'static>>>>> {
+    BufWriter::with_capacity(64 << 10, LogFilter::new(Stdout(AutoStream::auto(io::stdout().lock()))))
 }
 
 /// Like [`standard`], for reports whose prose is wrapped at the width of the terminal.
@@ -74,8 +75,13 @@ pub(crate) fn short() -> impl TextWriter {
     TextOutput::short(standard())
 }
 
-/// Returns buffered standard output for documents such as JSON, which are written unchanged.
-pub(crate) fn buffered() -> BufWriter<Stdout<io::StdoutLock<'static>>> {
+/// Like [`standard`], for lines without colours. JSON and TOML are not changed, because their quoting leaves no marker.
+pub(crate) fn buffered() -> BufWriter<LogFilter<Stdout<io::StdoutLock<'static>>>> {
+    BufWriter::with_capacity(64 << 10, LogFilter::new(raw()))
+}
+
+/// Returns buffered standard output for content and documents that must be written unchanged.
+pub(crate) fn document() -> BufWriter<Stdout<io::StdoutLock<'static>>> {
     BufWriter::with_capacity(64 << 10, Stdout(io::stdout().lock()))
 }
 
@@ -147,7 +153,7 @@ fn print_prose(label: &str, message: &str) {
 
 fn print_bytes(text: &[u8]) {
     // If standard error is closed, there is no way to report it.
-    let _ = without_bar(|| AutoStream::auto(io::stderr().lock()).write_all(text));
+    let _ = without_bar(|| LogFilter::new(AutoStream::auto(io::stderr().lock())).write_all(text));
 }
 
 /// Returns the number of columns of `stream`, or `None` if it is not a terminal.
@@ -158,13 +164,13 @@ fn terminal_width(stream: impl AsFd) -> Option<usize> {
 /// Like [`plain_text`], for the short reports.
 pub(crate) fn plain_short_text(write: impl FnOnce(&mut dyn TextWriter) -> io::Result<()>) -> io::Result<String> {
     let mut text = Vec::new();
-    write(&mut TextOutput::short(StripStream::new(&mut text)))?;
+    write(&mut TextOutput::short(LogFilter::new(StripStream::new(&mut text))))?;
     String::from_utf8(text).map_err(io::Error::other)
 }
 
 /// Returns the text that `write` writes, without styles and without wrapping.
 pub(crate) fn plain_text(write: impl FnOnce(&mut dyn TextWriter) -> io::Result<()>) -> io::Result<String> {
     let mut text = Vec::new();
-    write(&mut TextOutput::new(StripStream::new(&mut text), None))?;
+    write(&mut TextOutput::new(LogFilter::new(StripStream::new(&mut text)), None))?;
     String::from_utf8(text).map_err(io::Error::other)
 }

@@ -8,6 +8,8 @@ mod charset;
 mod code_pages;
 mod decode;
 mod duration;
+mod log_commands;
+mod quoting;
 mod size;
 mod unescape;
 mod url_secrets;
@@ -21,6 +23,8 @@ use unicode_normalization::{IsNormalized, UnicodeNormalization as _, is_nfc_quic
 pub use charset::{Charset, CharsetGuesser, ContentDecoder};
 pub use decode::{TextDecoder, decode_text, decode_utf8, text_reader};
 pub use duration::{DurationError, DurationKind, human_duration, parse_duration};
+pub use log_commands::{LogFilter, is_before_marker_bracket, with_marker_brackets_as};
+pub use quoting::{postgres_name, shell_quoted, shell_quoted_bytes, shell_quoted_path, toml_quoted};
 pub use size::{SizeError, human_bytes, parse_size};
 pub use unescape::{read_escape, unescaped};
 pub use url_secrets::without_url_secrets;
@@ -77,62 +81,6 @@ pub fn composed(name: &[u8]) -> Cow<'_, [u8]> {
         bytes.extend(chunk.invalid());
     }
     Cow::Owned(bytes)
-}
-
-/// Quotes a string for TOML. Unlike the crate `toml`, it also escapes the characters that could mislead a terminal.
-pub fn toml_quoted(text: &str) -> String {
-    let mut quoted = String::from('"');
-    for character in text.chars() {
-        match character {
-            '"' | '\\' => quoted.extend(['\\', character]),
-            _ if is_plain(character) => quoted.push(character),
-            ..='\u{FFFF}' => quoted.push_str(&format!("\\u{:04X}", u32::from(character))),
-            _ => quoted.push_str(&format!("\\U{:08X}", u32::from(character))),
-        }
-    }
-    quoted.push('"');
-    quoted
-}
-
-/// Quotes a word for bash. The result has only characters that print as themselves, so it can be copied from any
-/// output.
-pub fn shell_quoted(word: &str) -> String {
-    let needs_no_quotes = |character: char| character.is_ascii_alphanumeric() || "%+,-./:=@_".contains(character);
-    let fits_single_quotes = |character: char| !"'`".contains(character) && (is_plain(character) || character == '\\');
-
-    // Use the simplest form that works: no quotes, single quotes, or `$'…'` with escapes.
-    if !word.is_empty() && word.chars().all(needs_no_quotes) {
-        return word.to_owned();
-    }
-    if word.chars().all(fits_single_quotes) {
-        return format!("'{word}'");
-    }
-
-    escaped_for_shell(word.as_bytes())
-}
-
-/// Like [`shell_quoted`], for a path that need not be UTF-8.
-pub(crate) fn shell_quoted_bytes(word: &[u8]) -> String {
-    str::from_utf8(word).map_or_else(|_| escaped_for_shell(word), shell_quoted)
-}
-
-fn escaped_for_shell(word: &[u8]) -> String {
-    let mut quoted = "$'".to_owned();
-    let hex = |bytes: &[u8]| bytes.iter().map(|byte| format!("\\x{byte:02x}")).collect::<Vec<_>>().concat();
-    for chunk in word.utf8_chunks() {
-        for character in chunk.valid().chars() {
-            // Inside `$'…'`, a backslash starts an escape, and an exclamation mark can trigger history expansion. A
-            // backtick would end the command in a message.
-            if is_plain(character) && !matches!(character, '\\' | '!' | '\'' | '`') {
-                quoted.push(character);
-            } else {
-                quoted.push_str(&hex(character.encode_utf8(&mut [0; 4]).as_bytes()));
-            }
-        }
-        quoted.push_str(&hex(chunk.invalid()));
-    }
-    quoted.push('\'');
-    quoted
 }
 
 /// Percent-encodes every byte except the unreserved characters of RFC 3986, so the result fits any part of a URL.

@@ -9,7 +9,6 @@
 use std::io;
 
 use bytes::Bytes;
-use rayon::prelude::*;
 use sequoia_openpgp::Result;
 use sequoia_openpgp::crypto::SessionKey;
 use sequoia_openpgp::crypto::aead::{SEIPv2Schedule, Schedule as _};
@@ -218,17 +217,15 @@ impl ChunkDecryptor {
         let (cipher, chunk_bytes, first) = (&self.cipher, self.chunk_bytes, self.chunks);
         let ciphertext = self.ciphertext.get(..chunks.saturating_mul(encrypted_bytes)).unwrap_or_default();
         let plaintext = output.free().get_mut(..chunks.saturating_mul(chunk_bytes)).unwrap_or_default();
-        let valid_per_thread: Vec<usize> = ciphertext
-            .par_chunks(per_thread.saturating_mul(encrypted_bytes))
-            .zip(plaintext.par_chunks_mut(per_thread.saturating_mul(chunk_bytes)))
-            .enumerate()
-            .map(|(thread, (ciphertext, plaintext))| {
-                let first = first.saturating_add(to_u64(thread.saturating_mul(per_thread)));
-                let pairs = ciphertext.chunks(encrypted_bytes).zip(plaintext.chunks_mut(chunk_bytes));
-                let decrypted = (first..).zip(pairs).map(|(index, (chunk, to))| cipher.decrypt(index, chunk, to));
-                decrypted.take_while(|is_valid| *is_valid).count()
-            })
-            .collect();
+        let runs = ciphertext
+            .chunks(per_thread.saturating_mul(encrypted_bytes))
+            .zip(plaintext.chunks_mut(per_thread.saturating_mul(chunk_bytes)));
+        let valid_per_thread = veritar_io::run_in_parallel(runs.enumerate(), |(thread, (ciphertext, plaintext))| {
+            let first = first.saturating_add(to_u64(thread.saturating_mul(per_thread)));
+            let pairs = ciphertext.chunks(encrypted_bytes).zip(plaintext.chunks_mut(chunk_bytes));
+            let decrypted = (first..).zip(pairs).map(|(index, (chunk, to))| cipher.decrypt(index, chunk, to));
+            decrypted.take_while(|is_valid| *is_valid).count()
+        });
 
         let valid = leading_valid_chunks(&valid_per_thread, per_thread);
         if valid < chunks {

@@ -225,16 +225,13 @@ impl IteratedS2k<'_> {
         let hashes = key_bytes.div_ceil(hash_bytes);
         let mut key = Zeroizing::new(vec![0; hashes.saturating_mul(hash_bytes)]);
         let buffer = self.repeated_input();
-        rayon::scope(|threads| {
-            for (zeros, part) in key.chunks_mut(hash_bytes).enumerate().rev() {
-                let buffer: &[u8] = &buffer;
-                if zeros > 0 && self.octets > MIN_THREAD_OCTETS {
-                    threads.spawn(move |_| (hash.compute)(&mut self.input(zeros, buffer), part));
-                } else {
-                    (hash.compute)(&mut self.input(zeros, buffer), part);
-                }
-            }
-        });
+        let parts = key.chunks_mut(hash_bytes).enumerate();
+        let compute = |(zeros, part)| (hash.compute)(&mut self.input(zeros, &buffer), part);
+        if self.octets > MIN_THREAD_OCTETS {
+            veritar_io::run_in_parallel(parts, compute);
+        } else {
+            parts.for_each(compute);
+        }
         key.truncate(key_bytes);
         key
     }

@@ -27,6 +27,9 @@ use crate::trend::Shrinkage;
 pub struct ArchiveRecord {
     /// The name of the archive, usually its path.
     pub source: String,
+    /// In an audit, the bytes of the path in base64, if they are not UTF-8.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub source_base64: Option<String>,
     /// The verdict on the archive.
     pub verdict: Overall,
     /// The reason why the archive could not be read.
@@ -151,6 +154,12 @@ pub struct ArchiveRecord {
 }
 
 impl ArchiveRecord {
+    /// Returns the checksum lists that the archive does not match, and that are not next to it.
+    pub fn failed_lists(&self) -> Vec<GivenDigest> {
+        let failed = self.compared.iter().filter(|compared| compared.separate_list && compared.agrees == Some(false));
+        failed.map(|compared| GivenDigest::List(compared.with.clone())).collect()
+    }
+
     /// Returns the facts about the archive. They are empty if it could not be read.
     pub fn facts(&self) -> &Facts {
         self.facts.as_ref().unwrap_or(Facts::none())
@@ -159,16 +168,6 @@ impl ArchiveRecord {
     /// Returns how the archive is packed, compressed and encrypted.
     pub fn packaging(&self) -> &Packaging {
         self.facts().packaging()
-    }
-
-    /// Returns all dumps and databases, including the backup itself if it is one.
-    pub fn all_databases(&self) -> Vec<Database> {
-        [&self.databases[..], &self.facts().other_databases].concat()
-    }
-    /// Returns the checksum lists that the archive does not match, and that are not next to it.
-    pub fn failed_lists(&self) -> Vec<GivenDigest> {
-        let failed = self.compared.iter().filter(|compared| compared.separate_list && compared.agrees == Some(false));
-        failed.map(|compared| GivenDigest::List(compared.with.clone())).collect()
     }
 
     /// Returns the newest chain, if the backup is a directory of duplicity.

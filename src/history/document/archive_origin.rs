@@ -6,10 +6,21 @@
 use veritar_core::known::{Capture, CapturedValue, capture, recorded};
 use veritar_core::{base_name_str, parent_path_str};
 
-use super::ArchiveRecord;
+use super::{ArchiveRecord, Database};
 use crate::census::Profile;
 
 impl ArchiveRecord {
+    /// Returns all dumps and databases, including the backup itself if it is one.
+    pub fn all_databases(&self) -> Vec<Database> {
+        [&self.databases[..], &self.facts().other_databases].concat()
+    }
+
+    /// Returns the path or URL of the archive, for a command.
+    #[must_use]
+    pub fn source_path(&self) -> std::path::PathBuf {
+        crate::text_or_bytes::exact_path(&self.source, self.source_base64.as_deref())
+    }
+
     /// Returns the identifier of the cluster that the archive comes from. If the archive does not state it or cannot be
     /// read, it is taken from the receipt.
     pub fn cluster(&self) -> Option<&str> {

@@ -37,7 +37,7 @@ use crate::readiness::Readiness;
 use crate::schema::Schema;
 
 pub use crate::database::{Database, DatabaseKind, DumpScope, Replica, is_generic_rule_set};
-pub use crate::text_or_bytes::TextOrBytes;
+pub use crate::text_or_bytes::{TextOrBytes, base64_unless_text};
 pub use archive::{
     Accounts, ArchiveRecord, Compared, ContentChecks, Coverage, Finding, Inventory, LastRehearsal, Layer,
     ReceiptSummary, Rule, RunVerdict, SecretMember, SecretOptions, Secrets, Unverified, is_origin,

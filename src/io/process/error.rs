@@ -7,7 +7,6 @@ use serde::{Deserialize, Serialize};
 use veritar_core::{counted, escaped_short};
 
 use super::CommandRun;
-use super::stderr::without_workflow_commands;
 
 /// The number of lines of stderr that an error message quotes.
 const MAX_MESSAGE_LINES: usize = 3;
@@ -106,7 +105,7 @@ impl CommandError {
     /// Returns the last lines of stderr, escaped.
     pub fn last_stderr_lines(&self) -> Vec<String> {
         let lines = self.run.iter().flat_map(|run| run.last_stderr_lines(MAX_MESSAGE_LINES));
-        lines.map(|line| without_workflow_commands(&line)).collect()
+        lines.collect()
     }
 }
 
@@ -121,7 +120,7 @@ impl fmt::Display for CommandError {
             if lines.is_empty() {
                 f.write_str("; no output on stderr")?;
             } else {
-                write!(f, "; stderr: {}", without_workflow_commands(&lines.join(" | ")))?;
+                write!(f, "; stderr: {}", lines.join(" | "))?;
             }
         }
         write!(f, "; {}", self.cause.next_step())

@@ -200,16 +200,9 @@ impl LineSplitter {
         self.line.clear();
         if !line.is_empty() {
             // A full queue drops the line.
-            let _ = self.lines.try_send(without_workflow_commands(&escaped_short(&line)));
+            let _ = self.lines.try_send(escaped_short(&line));
         }
         self.tail.push(&line);
         self.tail.push(terminator);
     }
-}
-
-/// Escapes text that GitHub Actions would execute as a workflow command. Its runner looks for `::` at the start of a
-/// line, also after white space, and for the older form `##[` anywhere in a line.
-pub(super) fn without_workflow_commands(line: &str) -> String {
-    let line = line.replace("##[", r"##\x5b");
-    if line.trim_start().starts_with("::") { line.replacen(':', r"\x3a", 1) } else { line }
 }

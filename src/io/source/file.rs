@@ -204,6 +204,9 @@ impl Source for MappedFile {
     }
 
     fn take(&mut self, at_most: usize) -> io::Result<Option<Chunk>> {
+        if self.map.was_truncated() {
+            self.check_unchanged()?;
+        }
         self.release_pages();
         self.view.take(at_most)
     }
@@ -300,8 +303,8 @@ mod tests {
         let mut mapped = MappedFile::new(&file, &opened).unwrap();
         assert_eq!(mapped.take(4096).unwrap().unwrap().bytes[0], 7);
         temporary.as_file().set_len(4096).unwrap();
-        assert_eq!(drain(&mut mapped), 60 << 10);
-        assert!(mapped.map.was_truncated());
+        assert_eq!(mapped.take(4096).unwrap().unwrap().bytes[0], 0);
+        assert!(mapped.take(4096).is_err(), "nothing is read after the first fault");
         let error = mapped.check_unchanged().unwrap_err();
         assert!(error.to_string().contains("truncated from 65536 to 4096"), "{error}");
     }

@@ -3,8 +3,9 @@
 //!
 //! Touching a page of a map beyond the end of its file raises SIGBUS, which kills the process by default. This module
 //! installs one process-wide handler for SIGBUS when the first file is mapped. If the fault lies in one of these maps,
-//! the handler replaces the missing page by zeros and records the truncation, which [`GuardedMap::was_truncated`]
-//! reports: nothing read that way is trusted. Any other fault goes to the handler that was installed before.
+//! the handler replaces the rest of the map by zeros and records the truncation, which [`GuardedMap::was_truncated`]
+//! reports: nothing read that way is trusted. A read error also raises SIGBUS, and on a mount that has failed, each
+//! further page could take minutes to fail. Any other fault goes to the handler that was installed before.
 #![expect(unsafe_code, reason = "mapping memory and handling SIGBUS need it; nothing else in this crate does")]
 
 use std::fs::File;
@@ -99,7 +100,7 @@ impl GuardedMap {
         Some(Self { map, slot })
     }
 
-    /// Maps the pages of a range before they are used. Returns false if the system does not support that.
+    /// Maps the pages of a range before they are used. Returns false if that fails.
     ///
     /// Requesting one page of each fault-around group is enough. A page beyond the end of the file raises no signal
     /// here.
@@ -108,8 +109,8 @@ impl GuardedMap {
         {
             for offset in range.step_by(FAULT_AROUND_BYTES) {
                 let advised = self.map.advise_range(Advice::PopulateRead, offset, 1);
-                // A kernel that does not know this advice answers with EINVAL. Other errors affect only one page.
-                if advised.is_err_and(|error| error.kind() == io::ErrorKind::InvalidInput) {
+                // The kernel does not know this advice, or the file cannot be read.
+                if advised.is_err() {
                     return false;
                 }
             }
@@ -201,13 +202,14 @@ extern "C" fn on_sigbus(signal: libc::c_int, info: *mut libc::siginfo_t, context
     let fault = unsafe { (*info).si_addr() } as usize;
     let page = PAGE_BYTES.load(Ordering::Relaxed);
     for slot in SLOT_TABLE.iter().filter(|slot| slot.contains(fault)) {
-        // SAFETY: the page lies inside a live map of this module (its slot is cleared before it is unmapped), so no
-        // other memory is replaced; MAP_FIXED swaps the missing page for zeros atomically. The interrupted code sees a
-        // changed errno only if this fails, and then the process ends.
+        let start = fault - fault % page;
+        // SAFETY: the pages lie inside a live map of this module (its slot is cleared before it is unmapped), so no
+        // other memory is replaced; MAP_FIXED swaps them for zeros atomically. The interrupted code sees a changed
+        // errno only if this fails, and then the process ends.
         let placed = unsafe {
             libc::mmap(
-                (fault - fault % page) as *mut libc::c_void,
-                page,
+                start as *mut libc::c_void,
+                slot.end.load(Ordering::SeqCst).saturating_sub(start),
                 libc::PROT_READ,
                 libc::MAP_PRIVATE | libc::MAP_ANONYMOUS | libc::MAP_FIXED,
                 -1,

@@ -7,7 +7,7 @@ use std::ops::Range;
 
 use veritar_core::{to_u64, to_usize};
 
-use super::kubernetes::Namespaces;
+use super::kubernetes::{Namespaces, encryption_of};
 use crate::bbolt::fnv1a;
 use crate::protobuf::{ProtobufFields, push_varint};
 
@@ -69,7 +69,7 @@ impl Revision {
 
 /// The parts of a change that the checks need.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(super) struct KeyChange {
+pub(super) struct KeyChange<'a> {
     main: u64,
     sub: u32,
     /// Number of changes since the key was created; 0 for a deletion.
@@ -77,17 +77,26 @@ pub(super) struct KeyChange {
     /// Hash of the key's name; 0 if it is not known.
     pub(super) key: u64,
     pub(super) namespaces: Namespaces,
+    /// The provider and the key with which Kubernetes has encrypted the value. It is empty for any other value.
+    pub(super) encryption: &'a [u8],
 }
 
-impl KeyChange {
+impl<'a> KeyChange<'a> {
     /// Creates a change for which only the revision is known.
     pub(super) fn at(revision: Revision) -> Self {
-        Self { main: revision.main, sub: revision.sub, version: 0, key: 0, namespaces: Namespaces::default() }
+        Self {
+            main: revision.main,
+            sub: revision.sub,
+            version: 0,
+            key: 0,
+            namespaces: Namespaces::default(),
+            encryption: &[],
+        }
     }
 
     /// Parses a `KeyValue` message of etcd. `start` is the beginning of the message, `bytes` its full length. `None` if
     /// the message is malformed or names another revision.
-    pub(super) fn parse(revision: Revision, is_deletion: bool, start: &[u8], bytes: u64) -> Option<Self> {
+    pub(super) fn parse(revision: Revision, is_deletion: bool, start: &'a [u8], bytes: u64) -> Option<Self> {
         let change = Self::at(revision);
         // `etcdutl snapshot restore --bump-revision` writes an empty record.
         if bytes == 0 {
@@ -105,7 +114,9 @@ impl KeyChange {
             return Some(change);
         }
         let version = if is_deletion { 0 } else { u32::try_from(record.version).unwrap_or(u32::MAX) };
-        Some(Self { version, key: fnv1a(record.key), namespaces: Namespaces::of(record.key), ..change })
+        let value = start.get(to_usize(record.value.start)..).filter(|_| !record.value.is_empty());
+        let encryption = value.and_then(encryption_of).unwrap_or_default();
+        Some(Self { version, key: fnv1a(record.key), namespaces: Namespaces::of(record.key), encryption, ..change })
     }
 
     /// Appends the change to `records`. The encoding takes only about 15 bytes, because a large database has millions
@@ -113,25 +124,34 @@ impl KeyChange {
     pub(super) fn write(&self, records: &mut Vec<u8>) {
         records.extend(self.key.to_le_bytes());
         records.push(self.namespaces.0);
-        for number in [self.main, u64::from(self.sub), u64::from(self.version)] {
+        for number in [self.main, u64::from(self.sub), u64::from(self.version), to_u64(self.encryption.len())] {
             push_varint(records, number);
         }
+        records.extend(self.encryption);
     }
 
     /// Decodes the first change in `records`, and advances the slice past it.
-    fn read(records: &mut &[u8]) -> Option<Self> {
+    fn read(records: &mut &'a [u8]) -> Option<Self> {
         let (key, rest) = records.split_first_chunk()?;
         let (namespaces, rest) = rest.split_first()?;
         let mut numbers = ProtobufFields(rest);
         let mut number = || numbers.varint().ok();
-        let (main, sub, version) = (number()?, number()?, number()?);
-        *records = numbers.0;
+        let (main, sub, version, encryption_bytes) = (number()?, number()?, number()?, number()?);
+        let (encryption, rest) = numbers.0.split_at_checked(to_usize(encryption_bytes))?;
+        *records = rest;
         let (sub, version) = (u32::try_from(sub).ok()?, u32::try_from(version).ok()?);
-        Some(Self { main, sub, version, key: u64::from_le_bytes(*key), namespaces: Namespaces(*namespaces) })
+        Some(Self {
+            main,
+            sub,
+            version,
+            key: u64::from_le_bytes(*key),
+            namespaces: Namespaces(*namespaces),
+            encryption,
+        })
     }
 
     /// All changes in `records`.
-    pub(super) fn read_all(mut records: &[u8]) -> impl Iterator<Item = Self> {
+    pub(super) fn read_all(mut records: &'a [u8]) -> impl Iterator<Item = Self> {
         std::iter::from_fn(move || Self::read(&mut records))
     }
 
@@ -217,6 +237,7 @@ mod tests {
     fn changes_are_read_as_they_were_written() {
         let numbers = [0, 1, 0x7F, 0x80, 0x3FFF, 0x4000, u32::MAX];
         let change = |number: u32| KeyChange {
+            encryption: b"aescbc:v1:key1",
             main: u64::MAX >> number.count_ones(),
             sub: number,
             version: !number,

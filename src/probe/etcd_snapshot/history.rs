@@ -4,6 +4,8 @@
 //! removes old changes, so gaps in the revisions before it prove nothing. However, it keeps the latest version of every
 //! live key. So if a change after the compaction writes version 5 of a key, version 4 must still exist.
 
+use std::collections::BTreeSet;
+
 use veritar_core::{SkippedCheck, code, to_u64};
 
 use super::change::{KeyChange, Revision};
@@ -16,12 +18,17 @@ use crate::result::ProbeResult;
 /// regardless of the size of the database.
 const BYTES_AT_ONCE: u64 = 2 << 20;
 
+/// A cluster has two keys while it rotates them, and rarely more.
+const MAX_ENCRYPTIONS: usize = 16;
+
 /// A summary of the histories of all keys.
 #[derive(Debug, Default)]
 pub(super) struct History {
     /// Number of keys that are not deleted.
     pub(super) live_keys: u64,
     namespaces: Namespaces,
+    /// The providers and keys with which the values of live keys are encrypted.
+    pub(super) encryptions: BTreeSet<String>,
     /// The earliest change whose key lacks the previous version.
     without_previous: Option<Revision>,
 }
@@ -41,7 +48,7 @@ impl History {
         let batches = to_u64(bytes).div_ceil(BYTES_AT_ONCE).max(1);
         let (mut history, mut changes) = (Self::default(), Vec::new());
         for batch in 0..batches {
-            let is_in_batch = |change: &KeyChange| change.key.checked_rem(batches) == Some(batch);
+            let is_in_batch = |change: &KeyChange<'_>| change.key.checked_rem(batches) == Some(batch);
             changes.clear();
             changes.extend(database.records().flat_map(KeyChange::read_all).filter(is_in_batch));
             changes.sort_unstable_by_key(|change| (change.key, change.revision()));
@@ -53,7 +60,7 @@ impl History {
     }
 
     /// Adds all changes of one key, in their order.
-    fn add(&mut self, changes: &[KeyChange], compacted: u64) {
+    fn add(&mut self, changes: &[KeyChange<'_>], compacted: u64) {
         let Some(last) = changes.last() else { return };
         if last.key == 0 {
             // The keys of these changes are unknown, so each change is counted as a separate key.
@@ -79,6 +86,9 @@ impl History {
         if last.version > 0 {
             self.live_keys = self.live_keys.saturating_add(1);
             self.namespaces = self.namespaces.or(last.namespaces);
+            if !last.encryption.is_empty() && self.encryptions.len() < MAX_ENCRYPTIONS {
+                self.encryptions.insert(String::from_utf8_lossy(last.encryption).into_owned());
+            }
         }
     }
 }

@@ -1,4 +1,4 @@
-//! Finds missing namespaces in the etcd database of a Kubernetes cluster.
+//! Finds missing namespaces and encrypted values in the etcd database of a Kubernetes cluster.
 //!
 //! If a namespace has objects, the key of the namespace itself must exist. The other checks look for gaps in etcd's
 //! history of changes, which has legitimate gaps in its older part. This check can reveal a lost key even there.
@@ -26,6 +26,13 @@ const NAMESPACED: &[&[u8]] = &[
 /// Namespaces that the API server refuses to delete. Any other can be deleted while its objects remain, by removing its
 /// finalizers.
 const PERMANENT: [&str; 3] = ["default", "kube-system", "kube-public"];
+
+/// Returns `aescbc:v1:key1` for a value that begins with `k8s:enc:aescbc:v1:key1:`.
+pub(super) fn encryption_of(value: &[u8]) -> Option<&[u8]> {
+    let prefix = value.strip_prefix(b"k8s:enc:")?;
+    let end = memchr::memchr_iter(b':', prefix).nth(2)?;
+    prefix.get(..end).filter(|label| label.iter().all(u8::is_ascii_graphic))
+}
 
 /// Bit flags that summarise what a set of keys reveals about the [`PERMANENT`] namespaces.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]

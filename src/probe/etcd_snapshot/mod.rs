@@ -1,6 +1,6 @@
 //! The probe `etcd-snapshot` checks a snapshot of etcd, which is a bbolt database followed by its SHA-256.
 //!
-//! The probe makes the same checks as `etcdctl snapshot restore`, and reports the same figures as `etcdctl snapshot
+//! The probe makes the same checks as `etcdutl snapshot restore`, and reports the same figures as `etcdctl snapshot
 //! status`. A correct digest does not prove that the database was intact when the snapshot was taken, so
 //! [`consistency`] also checks the content of its buckets (bbolt's tables).
 
@@ -91,7 +91,11 @@ pub(crate) const KIND: ProbeKind = ProbeKind {
     facts: &[
         ("writer", "normally `etcd`; `other` if the file is an intact bbolt database of another program"),
         ("revision", "latest revision, as in `etcdctl snapshot status`"),
-        ("keys", "total number of keys, including etcd's internal keys, as in `etcdctl snapshot status`"),
+        ("keys", "number of records, including old revisions and etcd's internal keys"),
+        (
+            "encryption-key",
+            "each provider and key with which Kubernetes has encrypted values, such as `aescbc:v1:key1`",
+        ),
         ("live-keys", "number of keys that are not deleted"),
         ("size", "size of the database in bytes, as in `etcdctl snapshot status`"),
         ("txid", "ID of the last transaction"),
@@ -209,7 +213,7 @@ impl EtcdSnapshotProbe {
         match size % SECTOR_BYTES {
             DIGEST_BYTES => result.expected_digest = Some(self.end.expected_digest().into()),
             0 if is_database => {
-                let message = "the snapshot has no SHA-256 at its end, so `etcdctl snapshot restore` refuses it \
+                let message = "the snapshot has no SHA-256 at its end, so `etcdutl snapshot restore` refuses it \
                     without `--skip-hash-check`";
                 result.add_fault(&code::ETCD_NO_DIGEST, size, message);
             }
@@ -228,8 +232,13 @@ impl EtcdSnapshotProbe {
             return;
         }
         // The second argument only affects the search for missing changes, whose result is not used here.
-        let Some(History { live_keys: keys, .. }) = History::read(database, u64::MAX) else { return };
+        let Some(History { live_keys: keys, encryptions, .. }) = History::read(database, u64::MAX) else { return };
         result.add_fact(probed::LIVE_KEYS, keys.to_string());
+        for encryption in encryptions {
+            let message = format!("Kubernetes needs its key {encryption} to read the values that it has encrypted");
+            result.add_fault(&code::ETCD_ENCRYPTED, None, message);
+            result.add_fact(probed::ENCRYPTION_KEY, encryption);
+        }
         if keys < self.min_keys {
             let message = format!("snapshot has {keys} keys that are not deleted, expected at least {}", self.min_keys);
             result.add_fault(&code::ETCD_FEW_KEYS, None, message);

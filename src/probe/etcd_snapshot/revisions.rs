@@ -51,7 +51,8 @@ impl KeySummary for Revisions {
         let change = KeyChange::parse(revision, is_deletion, value_start, value_bytes);
         let damaged = if change.is_none() { revision.main } else { 0 };
         self.append(Self { first: revision, last: revision, damaged, ..Self::default() });
-        if let Some(change) = change {
+        // An empty record only raises the revision, and changes no key.
+        if let Some(change) = change.filter(|_| value_bytes > 0) {
             change.write(records);
         }
     }

@@ -33,6 +33,10 @@ impl JsonValue<'_> {
     /// Whether this is a scalar that is written as `text`, apart from the quotes of a string.
     pub(crate) fn has_text(&self, text: &str) -> bool {
         match self {
+            // The parser does not keep the spelling of a number such as `1.0` or `1e3`.
+            Self::Number(own) if text.contains(['.', 'e', 'E']) => {
+                text.parse::<f64>().is_ok_and(|number| own.parse() == Ok(number))
+            }
             Self::String(own) | Self::Number(own) => *own == text,
             Self::Bool(own) => text.parse() == Ok(*own),
             Self::Null => text == "null",

@@ -22,6 +22,9 @@ use crate::evidence::Need;
 /// a manifest again for each repository that contains the manifest.
 const STEPS_PER_REFERENCE: u64 = 16;
 
+/// The saved platform of an image is searched among this many. Real images have a few dozen at most.
+const MAX_PLATFORMS: usize = 256;
+
 /// The severities of broken references, in ascending order. `None` stands for the default of the finding code.
 const LEVELS: [Option<Severity>; 4] = [Some(Severity::Info), Some(Severity::Warning), Some(Severity::Error), None];
 
@@ -204,7 +207,12 @@ impl<'g> ReferenceSearch<'g> {
         }
         self.add_problems(unlinked);
         let unavailable: HashSet<EdgeId> = broken.iter().copied().collect();
+        let unsaved: Vec<EdgeId> = needed.iter().map(|(edge, _)| *edge).filter(|edge| self.is_unsaved(*edge)).collect();
         let incomplete = self.find_incomplete(needed, broken);
+        for edge in unsaved.into_iter().filter(|edge| incomplete.contains(&self.graph.target(*edge))) {
+            let (severity, problem) = (Some(Severity::Warning), Problem::Incomplete);
+            self.problems.add(&BrokenEdge { edge, severity, problem }, 1);
+        }
         for root in roots {
             let (Edge { target, .. }, EdgeKind { must_be_complete, severity, .. }) = self.graph.edge(root)?;
             if unavailable.contains(&root) || incomplete.contains(target) {
@@ -315,7 +323,7 @@ impl<'g> ReferenceSearch<'g> {
                 Need::Optional => false,
                 // Alternatives are, for example, the platforms of an image. One that is present but incomplete is
                 // damage.
-                Need::Alternative if incomplete.contains(target) => true,
+                Need::Alternative if incomplete.contains(target) && !self.is_unsaved(edge) => true,
                 // One that is missing may never have been copied, so it is tolerated as long as another one remains.
                 Need::Alternative => {
                     let intact = intact_alternatives.entry(*parent).or_insert_with(|| self.count_alternatives(*parent));
@@ -331,6 +339,18 @@ impl<'g> ReferenceSearch<'g> {
             }
         }
         incomplete
+    }
+
+    /// Whether a reference leads to another platform of an image than the one that `docker save` has saved.
+    fn is_unsaved(&self, id: EdgeId) -> bool {
+        let Some((edge, kind)) = self.graph.edge(id).filter(|_| !self.graph.saved_platforms.is_empty()) else {
+            return false;
+        };
+        let is_saved = |platform: EdgeId| {
+            let mut parts = self.edges_of(self.graph.target(platform));
+            parts.any(|part| self.graph.saved_platforms.contains(&self.graph.target(part)))
+        };
+        kind.need == Need::Alternative && !is_saved(id) && self.edges_of(edge.parent).take(MAX_PLATFORMS).any(is_saved)
     }
 
     fn count_alternatives(&self, parent: NameId) -> usize {

@@ -15,6 +15,7 @@ use super::charset::CharsetCheck;
 use super::cutoff::Cutoff;
 use super::end_marker::EndMarker;
 use super::generated::GeneratedValues;
+use super::header_values::{MAX_NAME_BYTES, first_word, is_rest_of_name, set_once};
 use super::lines::text_after;
 use super::old_writers::{is_comment_of_old_pg_dump, is_old_mysqldump};
 use super::quoted;
@@ -54,6 +55,8 @@ pub(super) struct DumpContents {
     restriction: Option<Vec<u8>>,
     /// Whether the current lines are those of a routine or trigger of MySQL or SQLite.
     is_in_routine: bool,
+    /// Whether the last line has stated the name of the database, which may continue.
+    is_after_database_name: bool,
     /// Whether the current statements may be the body of a PostgreSQL routine, `BEGIN ATOMIC … END`.
     may_be_in_body: bool,
     /// The offset at which another dump begins although the previous one has not ended.
@@ -96,6 +99,7 @@ impl DumpContents {
             has_content: false,
             restriction: None,
             is_in_routine: false,
+            is_after_database_name: false,
             may_be_in_body: false,
             restarted_at: None,
             locked_at: None,
@@ -313,7 +317,11 @@ impl DumpContents {
         }
         self.meter.add_statement(line, offset);
         self.generated.add_line(line, offset);
-        if let Some(text) = line.strip_prefix(b"--") {
+        let continues_name = std::mem::take(&mut self.is_after_database_name);
+        if let Some(rest) = line.strip_prefix(b"-- ").filter(|rest| continues_name && is_rest_of_name(rest)) {
+            self.database.iter_mut().for_each(|name| name.extend(["\n", &String::from_utf8_lossy(rest)]));
+            self.is_after_database_name = self.database.as_ref().is_some_and(|name| name.len() < MAX_NAME_BYTES);
+        } else if let Some(text) = line.strip_prefix(b"--") {
             self.add_mysql_comment(text.trim_ascii(), offset);
         } else {
             self.add_mysql_statement(line, offset);
@@ -377,6 +385,7 @@ impl DumpContents {
         } else if text.starts_with(b"Host: ") || text.starts_with(b"Database: ") {
             let name = text_after(text, b"Database: ").unwrap_or_default().trim_ascii();
             let unquoted = name.strip_prefix(b"`").and_then(|name| name.strip_suffix(b"`"));
+            self.is_after_database_name = self.database.is_none() && text.starts_with(b"Host: ");
             set_once(&mut self.database, unquoted.unwrap_or(name));
         }
     }
@@ -585,16 +594,5 @@ fn describe_table(statement: &[u8]) -> String {
             format!("table {}", escaped_short(name))
         }
         _ => "a table".to_owned(),
-    }
-}
-
-fn first_word(text: &[u8]) -> &[u8] {
-    text.split(|byte| byte.is_ascii_whitespace()).find(|word| !word.is_empty()).unwrap_or_default()
-}
-
-/// Keeps the first value that is not empty.
-fn set_once(value: &mut Option<String>, text: &[u8]) {
-    if value.is_none() && !text.is_empty() {
-        *value = Some(String::from_utf8_lossy(text).into_owned());
     }
 }

@@ -19,6 +19,7 @@ mod contents;
 mod copy;
 mod cutoff;
 mod definitions;
+mod header_values;
 mod dialect;
 mod dollar_quotes;
 mod end_marker;

@@ -26,7 +26,7 @@ pub(super) struct Workplace<'a> {
     /// The full backup and its increments.
     backups: &'a [VerifiedArchive<'a>],
     /// The packed members by the directories into which they were unpacked.
-    unpacked: BTreeMap<String, String>,
+    unpacked: BTreeMap<PathBuf, PathBuf>,
     /// The members that a command has tried to restore.
     pub(super) covered: BTreeSet<PathBuf>,
 }
@@ -42,20 +42,21 @@ impl<'a> Workplace<'a> {
     }
 
     /// Returns the member that the file at `path` is, or was unpacked from.
-    fn member_at(&self, path: &str) -> String {
-        let (directory, member) = path.split_once('/').unwrap_or((path, ""));
-        self.unpacked.get(directory).map_or(member, String::as_str).to_owned()
+    fn member_at(&self, path: &Path) -> PathBuf {
+        let mut parts = path.iter();
+        let unpacked = parts.next().and_then(|directory| self.unpacked.get(Path::new(directory)));
+        unpacked.cloned().unwrap_or_else(|| parts.collect())
     }
 
-    fn place_of(&self, member: &str) -> Place {
+    fn place_of(&self, member: &Path) -> Place {
         match self.backups {
             [only] if only.outcome.packaging().is_single_file() => Place::default(),
-            _ => Place::default().of_member(member.as_bytes()),
+            _ => Place::default().of_member(member.as_os_str().as_encoded_bytes()),
         }
     }
 
     /// Returns the path of an extracted file or directory. A later member may have replaced it with a link.
-    fn input(&self, path: &str) -> Result<PathBuf, Failure> {
+    fn input(&self, path: &Path) -> Result<PathBuf, Failure> {
         let path = self.root.join(path);
         if path.canonicalize().is_ok_and(|real| real == path) && (path.is_dir() || path.is_file()) {
             return Ok(path);
@@ -65,7 +66,7 @@ impl<'a> Workplace<'a> {
 }
 
 /// Returns the extracted file that a command reads, if any.
-fn input_of(command: &Command) -> Option<&str> {
+fn input_of(command: &Command) -> Option<&Path> {
     match command {
         Command::Extract(Extraction { source: ExtractionSource::Extracted(path), .. })
         | Command::LoadDump { dump: path, .. }
@@ -99,12 +100,13 @@ impl Restorer<'_, '_> {
                 continue;
             };
             let place = work.place_of(&member);
-            let is_skipped = place.member.is_some() && !self.context.options.checked_content.matches(member.as_bytes());
+            let is_skipped = place.member.is_some()
+                && !self.context.options.checked_content.matches(member.as_os_str().as_encoded_bytes());
             if is_skipped || failed_member.as_ref() == Some(&member) {
                 continue;
             }
 
-            work.covered.extend([PathBuf::from(&member), Path::new(&member).join(TABLE_OF_CONTENTS)]);
+            work.covered.extend([member.clone(), member.join(TABLE_OF_CONTENTS)]);
             let earlier_errors = self.rehearsal.error_count();
             self.try_member(&place, |restorer| restorer.run(command, &place, work))?;
             if self.rehearsal.error_count() > earlier_errors {
@@ -123,7 +125,7 @@ impl Restorer<'_, '_> {
                 self.extract_backups(names, target, reading, work)
             }
             Command::Extract(Extraction { source: ExtractionSource::Extracted(path), target, reading, .. }) => {
-                work.unpacked.insert(target.clone(), work.member_at(path));
+                work.unpacked.insert(target.into(), work.member_at(path));
                 self.unpack_member(&work.input(path)?, &work.root.join(target), reading)
             }
             // A directory is opened as a tar of its files.
@@ -155,12 +157,13 @@ impl Restorer<'_, '_> {
 
     fn extract_backups(
         &mut self,
-        names: &[String],
+        names: &[PathBuf],
         target: &str,
         reading: &Reading,
         work: &Workplace<'_>,
     ) -> Result<(), Failure> {
-        let chain: Vec<_> = work.backups.iter().filter(|backup| names.contains(&backup.outcome.source)).collect();
+        let is_named = |source: &str| names.iter().any(|name| name.to_string_lossy() == source);
+        let chain: Vec<_> = work.backups.iter().filter(|backup| is_named(&backup.outcome.source)).collect();
         let Some((full, increments)) = chain.split_first() else { return Ok(()) };
         let mut options = self.extract_options(reading);
         options.increments = increments.iter().map(|increment| increment.path.clone()).collect();
@@ -227,8 +230,8 @@ fn severities(reading: &Reading) -> SeverityOverrides {
     severities
 }
 
-fn copy_sqlite_logs(database: &str, directory: &Path) -> io::Result<()> {
-    for log in SQLITE_LOGS.map(|suffix| PathBuf::from(format!("{database}{suffix}"))) {
+fn copy_sqlite_logs(database: &Path, directory: &Path) -> io::Result<()> {
+    for log in SQLITE_LOGS.map(|suffix| PathBuf::from([database.as_os_str(), suffix.as_ref()].join("".as_ref()))) {
         if let Some(name) = log.file_name()
             && is_regular_file(&log)
         {

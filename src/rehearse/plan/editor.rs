@@ -5,6 +5,8 @@ use std::ops::Range;
 
 use veritar_core::{to_u64, to_usize};
 
+use super::sql::block_tag;
+
 /// The name of a database, or the status of an event, is within this many bytes of the start of a statement.
 const MAX_HELD_BYTES: usize = 4096;
 
@@ -168,7 +170,13 @@ fn renamed(statement: &[u8], name: &[u8]) -> Vec<u8> {
 }
 
 fn retried(statement: &[u8]) -> Vec<u8> {
-    const RETRY: &str = "DO $veritar$ BEGIN {} EXCEPTION WHEN insufficient_privilege THEN {}; END $veritar$;";
+    const RETRY: &str = concat!(
+        "DO ",
+        block_tag!(),
+        " BEGIN {} EXCEPTION WHEN insufficient_privilege THEN {}; END ",
+        block_tag!(),
+        ";"
+    );
     match memchr::memmem::rfind(statement, b" GRANTED BY ") {
         Some(clause) => super::filled(RETRY, &[statement, &statement[..clause]]),
         None => statement.to_vec(),

@@ -7,6 +7,7 @@ use std::collections::BTreeSet;
 
 use veritar_probe::{Adjustment, CreatedDatabase, DumpOutline, OutlineReader, TableName};
 
+use super::sql::block_tag;
 use super::{Edit, Purpose, Script, filled, quoted_name, quoted_text};
 
 /// A dump can be converted to these encodings, but no database can have them.
@@ -22,21 +23,27 @@ DO $$ BEGIN
         USING HINT = 'Even an empty database counts, such as the one that a container image creates.'; END IF;
 END $$;
 ";
-const REFUSE_USED_NAME: &str = "DO $veritar$ BEGIN
+const REFUSE_USED_NAME: &str = concat!(
+    "DO ",
+    block_tag!(),
+    " BEGIN
     IF EXISTS (SELECT FROM pg_database WHERE datname = {})
     THEN RAISE 'the database already exists; give `veritar restore-script` another --database'
         USING HINT = 'If a failed restore has left it behind, drop it.'; END IF;
-END $veritar$;
-";
+END ",
+    block_tag!(),
+    ";
+"
+);
 const CREATE_TABLESPACE: &str = "SELECT {} WHERE (pg_stat_file({}, true)).isdir
     AND NOT EXISTS (SELECT FROM pg_tablespace WHERE spcname = {}) \\gexec\n";
 const IF_TABLESPACE: &str =
-    "DO $veritar$ BEGIN IF EXISTS (SELECT FROM pg_catalog.pg_tablespace WHERE spcname = {}) THEN ";
-const ELSE_DEFAULT_TABLESPACE: &str = " ELSE SET default_tablespace = ''; END IF; END $veritar$;";
-const IF_USER: &str = "DO $veritar$ BEGIN IF session_user {} {} THEN ";
+    concat!("DO ", block_tag!(), " BEGIN IF EXISTS (SELECT FROM pg_catalog.pg_tablespace WHERE spcname = {}) THEN ");
+const ELSE_DEFAULT_TABLESPACE: &str = concat!(" ELSE SET default_tablespace = ''; END IF; END ", block_tag!(), ";");
+const IF_USER: &str = concat!("DO ", block_tag!(), " BEGIN IF session_user {} {} THEN ");
 const ELSE_KEEP_USER: &str =
     " ELSE RAISE WARNING 'the role % runs the restore, so it keeps its password and privileges', session_user;";
-const END_IF: &str = " END IF; END $veritar$;";
+const END_IF: &str = concat!(" END IF; END ", block_tag!(), ";");
 const NO_TRANSACTION_TIMEOUT: &str =
     "SELECT pg_catalog.set_config(name, '0', false) FROM pg_catalog.pg_settings WHERE name = 'transaction_timeout';";
 /// A dump makes a database read-only before it loads the content, if the original one was.

@@ -3,6 +3,7 @@
 use veritar_core::escaped_short;
 
 use super::postgres::{INITIAL_DATABASES, PostgresPlan};
+use super::sql::block_tag;
 use super::{Script, filled, quoted_text};
 
 /// These extensions can only be created if their libraries are in `shared_preload_libraries`. Citus must be the first.
@@ -20,7 +21,13 @@ const PRELOADED: [&str; 11] = [
     "vchord",
 ];
 
-const REQUIRE: &str = "DO $veritar$ BEGIN IF ({}) IS NOT TRUE THEN RAISE USING MESSAGE = {}; END IF; END $veritar$;\n";
+const REQUIRE: &str = concat!(
+    "DO ",
+    block_tag!(),
+    " BEGIN IF ({}) IS NOT TRUE THEN RAISE USING MESSAGE = {}; END IF; END ",
+    block_tag!(),
+    ";\n"
+);
 const HAS_EXTENSION: &str = "EXISTS (SELECT FROM pg_available_extensions WHERE name = {})";
 const IS_PRELOADED: &str = "strpos(current_setting('shared_preload_libraries'), {}) > 0";
 const IS_CRON_DATABASE: &str = "current_setting('cron.database_name', true) = {}";

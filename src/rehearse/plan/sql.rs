@@ -1,5 +1,14 @@
 //! Builds SQL from names in any encoding.
 
+/// The dollar quote around a block of PL/pgSQL. A name with the quote in it would end the block, so the quote is longer
+/// than the 63 bytes that PostgreSQL allows for a name.
+macro_rules! block_tag {
+    () => {
+        "$veritar_quote_that_is_too_long_to_occur_in_any_name_in_postgres$"
+    };
+}
+pub(super) use block_tag;
+
 /// Replaces each `{}` in `template` with the next of the `values`, which must be quoted already.
 pub(crate) fn filled(template: &str, values: &[&[u8]]) -> Vec<u8> {
     let values = values.iter().copied().chain([&[][..]]);

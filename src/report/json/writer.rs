@@ -1,4 +1,4 @@
-//! Writes JSON that is safe to show on a terminal.
+//! Writes JSON that is safe to show on a terminal and in the log of a CI system.
 //!
 //! serde_json leaves some control characters and the marks for text direction unescaped. This module writes them as
 //! `\uXXXX`, which does not change the value that a parser reads.
@@ -7,7 +7,7 @@ use std::io::{self, Write};
 
 use serde::Serialize;
 use serde_json::ser::{CompactFormatter, Formatter, PrettyFormatter, Serializer};
-use veritar_core::is_plain;
+use veritar_core::{is_before_marker_bracket, is_plain};
 
 /// Writes `value` on one line.
 ///
@@ -74,12 +74,17 @@ struct Escaping<F> {
 impl<F: Formatter> Formatter for Escaping<F> {
     fn write_string_fragment<W: ?Sized + Write>(&mut self, out: &mut W, fragment: &str) -> io::Result<()> {
         let mut written = 0;
-        let needs_escape = |character: char| {
+        let needs_escape = |offset: usize, character: char| {
+            if character == '[' {
+                return is_before_marker_bracket(fragment.get(..offset).unwrap_or_default());
+            }
             // serde_json has already escaped backslashes.
             let is_unsafe_on_terminal = !is_plain(character) && character != '\\';
             is_unsafe_on_terminal || (self.escapes_html && matches!(character, '<' | '>' | '&'))
         };
-        for (offset, character) in fragment.char_indices().filter(|(_, character)| needs_escape(*character)) {
+        for (offset, character) in
+            fragment.char_indices().filter(|(offset, character)| needs_escape(*offset, *character))
+        {
             out.write_all(fragment.get(written..offset).unwrap_or_default().as_bytes())?;
             for unit in character.encode_utf16(&mut [0; 2]) {
                 write!(out, "\\u{unit:04x}")?;

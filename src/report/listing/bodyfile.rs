@@ -6,10 +6,9 @@
 
 use std::io::{self, Write};
 
-use veritar_core::{Entry, EntryKind, known_size};
+use veritar_core::{Entry, EntryKind, escaped, known_size};
 
 use super::{ListedMemberResult, ListingExtras, ListingLine, ListingWriter, has_file_content, permissions};
-use crate::workflow_commands::listed_name;
 
 pub(super) struct BodyfileWriter;
 
@@ -55,7 +54,7 @@ impl ListingWriter for BodyfileWriter {
 }
 
 fn escape_field(bytes: &[u8]) -> String {
-    listed_name(bytes).replace('%', "%25").replace('|', "%7C")
+    escaped(bytes).to_string().replace('%', "%25").replace('|', "%7C")
 }
 
 /// Returns The Sleuth Kit's letter for a kind of member. A hard link counts as a regular file.

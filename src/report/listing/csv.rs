@@ -7,10 +7,9 @@ use std::borrow::Cow;
 use std::fmt::Write as _;
 use std::io::{self, Write};
 
-use veritar_core::{Condition, Entry, known_size};
+use veritar_core::{Condition, Entry, escaped, known_size};
 
 use super::{ArchiveFile, ListedMemberResult, ListingColumns, ListingExtras, ListingLine, ListingWriter, rfc3339};
-use crate::workflow_commands::listed_name;
 
 pub(super) struct CsvWriter {
     pub(super) columns: ListingColumns,
@@ -151,7 +150,7 @@ impl ListingWriter for CsvWriter {
 
 /// Formats one cell: escapes unprintable bytes and the start of a formula, and adds quotes if they are needed.
 fn cell(bytes: &[u8]) -> String {
-    let mut text = listed_name(bytes);
+    let mut text = escaped(bytes).to_string();
     // Spreadsheets may remove leading white space before they look for a formula.
     let first_visible = text.char_indices().find(|(_, character)| !character.is_whitespace());
     if let Some((offset, first)) = first_visible

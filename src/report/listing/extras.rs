@@ -2,9 +2,8 @@
 
 use std::io::{self, Write};
 
-use crate::workflow_commands::listed_name;
 use serde::Serialize;
-use veritar_core::{Charset, Entry, OtherTimes};
+use veritar_core::{Charset, Entry, OtherTimes, escaped};
 use veritar_verify::{HashAlgorithms, LegacyAlgorithms};
 
 /// The optional columns of a table.
@@ -152,7 +151,7 @@ pub struct ArchiveFile {
 impl ArchiveFile {
     /// Writes one line for each digest, in the format that `cksum --check` reads. Each line starts with `prefix`.
     pub(super) fn write_tagged(&self, out: &mut dyn Write, prefix: &str) -> io::Result<()> {
-        let name = listed_name(self.source.as_bytes());
+        let name = escaped(self.source.as_bytes()).to_string();
         self.digests
             .iter()
             .try_for_each(|(tag, digest)| writeln!(out, "{prefix}{} ({name}) = {digest}", tag.to_uppercase()))

@@ -5,7 +5,6 @@ use std::io::{self, Write};
 use veritar_core::Entry;
 
 use super::{ListedMemberResult, ListingLine, ListingWriter};
-use crate::workflow_commands::append_listed_name;
 
 #[derive(Default)]
 pub(super) struct NamesWriter {
@@ -17,7 +16,7 @@ impl ListingWriter for NamesWriter {
     fn line(&mut self, entry: &Entry<'_>) -> ListingLine {
         let mut tail = std::mem::take(&mut self.spare);
         tail.clear();
-        append_listed_name(entry.path, &mut tail);
+        veritar_core::escaped(entry.path).append_to(&mut tail);
         tail.push(b'\n');
         ListingLine { tail, ..ListingLine::default() }
     }

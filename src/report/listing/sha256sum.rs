@@ -8,10 +8,9 @@
 
 use std::io::{self, Write};
 
-use veritar_core::{Entry, hex};
+use veritar_core::{Entry, escaped, hex};
 
 use super::{ListedMemberResult, ListingLine, ListingWriter, extracted_path, has_file_content};
-use crate::workflow_commands::listed_name;
 
 pub(super) struct Sha256sumWriter {
     /// Whether to escape names for a terminal.
@@ -25,8 +24,8 @@ impl ListingWriter for Sha256sumWriter {
         }
         let (prefix, name) = match extracted_path(entry).filter(|path| !path.is_empty()) {
             // The line becomes a comment, because no extracted file has this path.
-            None => ("#", listed_name(entry.path).into_bytes()),
-            Some(path) if self.escape_names => ("", listed_name(&path).into_bytes()),
+            None => ("#", escaped(entry.path).to_string().into_bytes()),
+            Some(path) if self.escape_names => ("", escaped(&path).to_string().into_bytes()),
             Some(path) => {
                 let has_escapes = path.iter().any(|byte| matches!(byte, b'\\' | b'\n' | b'\r'));
                 let prefix = if has_escapes { "\\" } else { "" };

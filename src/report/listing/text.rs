@@ -2,10 +2,9 @@
 
 use std::io::{self, Write};
 
-use veritar_core::{Condition, Entry, EntryKind, Finding, Timestamp, UNKNOWN_SIZE, escaped_message};
+use veritar_core::{Condition, Entry, EntryKind, Finding, Timestamp, UNKNOWN_SIZE, escaped, escaped_message};
 
 use super::{ArchiveFile, FilePosition, ListedMemberResult, ListingExtras, ListingLine, ListingWriter, permissions};
-use crate::workflow_commands::{escape_workflow_commands, listed_name};
 
 /// The owner and the size share a column of this width, as in GNU tar.
 const OWNER_AND_SIZE_WIDTH: usize = 19;
@@ -46,7 +45,7 @@ impl ListingWriter for TextListingWriter {
         let indent = if finding.location.entry.is_some() { "  " } else { "" };
         let offset = finding.location.offset.map_or_else(String::new, |offset| format!(" at byte {offset}"));
         let (severity, code) = (finding.severity.as_str(), finding.code.id);
-        let message = escape_workflow_commands(escaped_message(&finding.message));
+        let message = escaped_message(&finding.message);
         writeln!(out, "{indent}{severity} {code}{offset}: {message}")
     }
 
@@ -94,13 +93,13 @@ fn describe_content(line: &ListingLine, result: &ListedMemberResult) -> Option<&
 
 /// Writes the offset of a member in the decoded archive, and its offset in the file on disk.
 fn write_offsets(out: &mut dyn Write, entry: &Entry<'_>, position: &FilePosition<'_>) -> io::Result<()> {
-    let volume = position.volume.map_or_else(String::new, |name| format!("{}:", listed_name(name.as_bytes())));
+    let volume = position.volume.map_or_else(String::new, |name| format!("{}:", escaped(name.as_bytes())));
     let in_file = format!("{volume}{}{}", position.precision.symbol(), position.offset);
     write!(out, "{:>10} {in_file:>width$} ", entry.offset, width = volume.len() + 12)
 }
 
 fn write_columns(out: &mut dyn Write, entry: &Entry<'_>) -> io::Result<()> {
-    let name_or_id = |name: &[u8], id: u64| if name.is_empty() { id.to_string() } else { listed_name(name) };
+    let name_or_id = |name: &[u8], id: u64| if name.is_empty() { id.to_string() } else { escaped(name).to_string() };
     let owner = format!("{}/{}", name_or_id(entry.uname, entry.uid), name_or_id(entry.gname, entry.gid));
     let size = match entry.device {
         Some((major, minor)) => format!("{major},{minor}"),
@@ -113,10 +112,10 @@ fn write_columns(out: &mut dyn Write, entry: &Entry<'_>) -> io::Result<()> {
 }
 
 fn write_name(out: &mut dyn Write, entry: &Entry<'_>) -> io::Result<()> {
-    write!(out, "{}", listed_name(entry.path))?;
+    write!(out, "{}", escaped(entry.path))?;
     match entry.kind {
-        EntryKind::Symlink => write!(out, " -> {}", listed_name(entry.link)),
-        EntryKind::Hardlink => write!(out, " link to {}", listed_name(entry.link)),
+        EntryKind::Symlink => write!(out, " -> {}", escaped(entry.link)),
+        EntryKind::Hardlink => write!(out, " link to {}", escaped(entry.link)),
         EntryKind::Other => write!(out, " (unknown kind)"),
         _ => Ok(()),
     }

@@ -9,7 +9,7 @@ use std::io::{self, Write};
 use jiff::Timestamp;
 use serde::{Deserialize, Serialize};
 use veritar_core::known::capture;
-use veritar_core::{Finding, code, escaped_message};
+use veritar_core::{Finding, code, escaped, escaped_message};
 use veritar_history::document::{Certificate, ExpiryDates, Overall, Tool, expiry_findings};
 use veritar_history::{BackupTime, ChainLink, Item, ItemKind, TimeSource};
 use veritar_rule::ARCHIVE_ONLY;
@@ -18,7 +18,6 @@ use veritar_verify::{Outcome, SizedPath};
 use crate::cause::deciding_finding;
 use crate::json::JsonLayout;
 use crate::text::doubting_warning;
-use crate::workflow_commands::listed_name;
 
 pub use text::{write_overview, write_shelf};
 
@@ -128,13 +127,15 @@ impl ShownArchive {
             (overview.dates, overview.files) = (None, Vec::new());
         }
         let time = |seconds| Timestamp::from_second(seconds).ok();
-        let share = |sized: SizedPath| Share { path: listed_name(&sized.path), bytes: sized.bytes, files: sized.files };
+        let share =
+            |sized: SizedPath| Share { path: escaped(&sized.path).to_string(), bytes: sized.bytes, files: sized.files };
         let problem = deciding_finding(verified).or(doubting_warning(verified)).map(Problem::from);
         let secrets = &verified.secrets;
-        let paths = secrets.list.iter().map(|member| listed_name(&veritar_core::normalized(&member.path))).collect();
+        let paths =
+            secrets.list.iter().map(|member| escaped(&veritar_core::normalized(&member.path)).to_string()).collect();
         let has_seen_keys = verified.inventory.entries > 0 && !verified.packaging().is_directory();
         Self {
-            source: listed_name(verified.source.as_bytes()),
+            source: escaped(verified.source.as_bytes()).to_string(),
             series: String::new(),
             verdict: verified.verdict.into(),
             verified: None,
@@ -181,7 +182,7 @@ impl ShownArchive {
     /// Reads the description that was stored for the archive `source` at the time `verified`.
     pub fn from_stored(stored: &[u8], source: &str, verified: Timestamp) -> Option<Self> {
         Some(Self {
-            source: listed_name(source.as_bytes()),
+            source: escaped(source.as_bytes()).to_string(),
             verified: Some(verified),
             ..serde_json::from_slice(stored).ok()?
         })
@@ -224,7 +225,7 @@ impl ShownArchive {
             Made { time: time.start, only_day: time.source == TimeSource::Day, according_to: according_to.into() }
         };
         let time = time.map(|time| time.cautious(self.newest_file));
-        Self { series: listed_name(series.as_bytes()), made: self.made.or(time.map(made)), ..self }
+        Self { series: escaped(series.as_bytes()).to_string(), made: self.made.or(time.map(made)), ..self }
     }
 }
 

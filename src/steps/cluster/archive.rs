@@ -68,7 +68,7 @@ pub(super) fn pass_to_product(archive: &ArchiveRecord, restore: &str) -> String 
 ///
 /// The file is opened by redirection, so that no program interprets its name.
 pub(super) fn pipe(archive: &ArchiveRecord, consumer: &str) -> String {
-    let file = shell_quoted(&download::local_path(archive));
+    let file = veritar_core::shell_quoted_path(download::local_path(archive));
     let options = decryption_options(archive);
     if download::has_data_key(archive) {
         // Only the name of the archive leads to its data key.
@@ -85,7 +85,7 @@ pub(super) fn pipe(archive: &ArchiveRecord, consumer: &str) -> String {
         _ => vec![veritar_cat.as_str()],
     };
     if archive.parts.len() > 1 {
-        let parts: Vec<String> = download::local_parts(archive).iter().map(|part| shell_quoted(part)).collect();
+        let parts: Vec<String> = download::local_parts(archive).iter().map(veritar_core::shell_quoted_path).collect();
         let join = format!("cat {}", parts.join(" "));
         return [&[join.as_str()], &decoders[..], &[consumer]].concat().join(" | ");
     }

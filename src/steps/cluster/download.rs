@@ -1,5 +1,7 @@
 //! Builds the commands that download archives from object stores and web servers to the machine being restored.
 
+use std::path::PathBuf;
+
 use veritar_core::{OpensslOptions, data_key_name, human_bytes, shell_quoted};
 use veritar_history::cluster::AuditedArchive as _;
 use veritar_history::cluster::registry_origin::is_storage;
@@ -7,7 +9,7 @@ use veritar_history::document::ArchiveRecord;
 
 use super::{ClusterRestore, Step};
 use crate::command::shell;
-use crate::{is_remote, is_web, without_leading_dash};
+use crate::{is_remote, is_web};
 
 /// The storage of a registry stays in its bucket.
 fn is_downloaded(archive: &ArchiveRecord) -> bool {
@@ -15,10 +17,11 @@ fn is_downloaded(archive: &ArchiveRecord) -> bool {
 }
 
 /// Returns the path at which the restore commands read the archive. For a remote archive, this is its downloaded copy.
-pub(super) fn local_path(archive: &ArchiveRecord) -> String {
-    if !is_downloaded(archive) {
-        return without_leading_dash(&archive.source);
-    }
+pub(super) fn local_path(archive: &ArchiveRecord) -> PathBuf {
+    if is_downloaded(archive) { download_path(archive).into() } else { archive.source_path() }
+}
+
+fn download_path(archive: &ArchiveRecord) -> String {
     // Each part of the cluster gets its own directory, because the Swarm and UCP backups may both be `backup.tar`.
     let part = archive.part().map_or("other", |part| part.as_str());
     let name = match archive.file_name() {
@@ -29,14 +32,16 @@ pub(super) fn local_path(archive: &ArchiveRecord) -> String {
 }
 
 /// Like [`local_path`], but returns the paths of all parts if the archive was written by `split`.
-pub(super) fn local_parts(archive: &ArchiveRecord) -> Vec<String> {
-    with_later_parts(&local_path(archive), archive)
+pub(super) fn local_parts(archive: &ArchiveRecord) -> Vec<PathBuf> {
+    let first = local_path(archive);
+    let later = archive.parts.iter().skip(1).map(|name| first.with_file_name(name));
+    std::iter::once(first.clone()).chain(later).collect()
 }
 
 /// Returns `first`, which is a path or URL of `archive`, followed by those of any later parts.
 fn with_later_parts(first: &str, archive: &ArchiveRecord) -> Vec<String> {
     let directory = first.rfind('/').and_then(|slash| first.get(..=slash)).unwrap_or_default();
-    let later = archive.parts.iter().skip(1).map(|name| without_leading_dash(&format!("{directory}{name}")));
+    let later = archive.parts.iter().skip(1).map(|name| format!("{directory}{name}"));
     std::iter::once(first.to_owned()).chain(later).collect()
 }
 
@@ -64,10 +69,10 @@ pub(super) fn step(set: ClusterRestore<'_>) -> Option<Step> {
 }
 
 fn download(archive: &ArchiveRecord) -> Vec<String> {
-    let file = local_path(archive);
+    let file = download_path(archive);
     let directory = file.rsplit_once('/').map_or(".", |(directory, _)| directory);
     let mut commands = vec![format!("mkdir -p {}", shell_quoted(directory))];
-    for (url, file) in with_later_parts(&archive.source, archive).iter().zip(local_parts(archive)) {
+    for (url, file) in with_later_parts(&archive.source, archive).iter().zip(with_later_parts(&file, archive)) {
         commands.push(copy_command(url, &file));
     }
     if has_data_key(archive)

@@ -8,7 +8,7 @@ use veritar_history::document::ArchiveRecord;
 use super::archive::{self, RestorePath};
 use super::{ClusterRestore, Step};
 use crate::command::shell;
-use crate::{is_remote, without_leading_dash};
+use crate::is_remote;
 
 /// A share is mounted here while the images are unpacked. `/mnt` could hide the archives.
 const SHARE_MOUNT: &str = "/run/veritar-share";
@@ -173,7 +173,7 @@ fn provide_bucket(images: &ArchiveRecord) -> Step {
 
 /// Returns the step that copies verified storage to the registry's directory `docker`, unless that is where it is.
 fn copy_images(images: &ArchiveRecord, docker: &RestorePath) -> Step {
-    let (source, target) = (shell_quoted(&without_leading_dash(&images.source)), docker.with_suffix("/registry/v2"));
+    let (source, target) = (veritar_core::shell_quoted_path(images.source_path()), docker.with_suffix("/registry/v2"));
     let staging = target.with_suffix(".new");
     let mut commands = target.setup_commands();
     commands.extend([

@@ -40,7 +40,7 @@ fn mke(record: &ArchiveRecord) -> Vec<Step> {
     // A compressed or encrypted backup is first decoded into a plain tar file.
     let mut commands = Vec::new();
     let file = if record.layers.is_empty() {
-        shell_quoted(&download::local_path(record))
+        veritar_core::shell_quoted_path(download::local_path(record))
     } else {
         let decoded = "mke-4-backup.tar";
         commands.push(archive::pipe(record, &format!("cat > {decoded}")));

@@ -237,7 +237,12 @@ impl ChecksumList {
         };
 
         if scope == ChecksumScope::DirectoryAbove {
-            return select(&|line| matches!(line.path(), (path, false) if paths.contains(&path)));
+            let lines = select(&|line| matches!(line.path(), (path, false) if paths.contains(&path)));
+            // A copy of the directory has the absolute names of the original. The first path is relative to the list.
+            let is_of_original = |line: &Line<'_>| {
+                line.is_absolute() && paths.first().is_some_and(|below| line.path().0.ends_with(below))
+            };
+            return if lines.is_empty() { select(&is_of_original) } else { lines };
         }
 
         let mut lines = select(&|line| line.is_about(paths));

@@ -169,8 +169,13 @@ impl Record {
     /// standard input, all lines apply.
     #[doc(hidden)]
     pub fn from_checksums(origin: &str, list: &ChecksumList, paths: &[PathBuf], scope: ChecksumScope) -> Self {
-        let is_directory_wide =
-            matches!(scope, ChecksumScope::Directory | ChecksumScope::RenamedDirectory | ChecksumScope::DirectoryAbove);
+        let is_directory_wide = matches!(
+            scope,
+            ChecksumScope::Directory
+                | ChecksumScope::RenamedDirectory
+                | ChecksumScope::DirectoryAbove
+                | ChecksumScope::PossibleList
+        );
         Self {
             is_required: scope == ChecksumScope::Given,
             given: matches!(scope, ChecksumScope::Given | ChecksumScope::DirectoryAbove)

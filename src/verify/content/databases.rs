@@ -32,6 +32,8 @@ pub(super) fn from_probe(file: SingleFile, result: &ProbeResult) -> Option<Datab
     database.name = fact(probed::DATABASE);
     database.version = fact(probed::SERVER_VERSION);
     database.content_scope = content_scope;
+    let keys = result.facts().iter().filter(|(name, _)| name == probed::ENCRYPTION_KEY);
+    database.encryption_keys = keys.map(|(_, key)| key.clone()).collect();
     database.is_empty = fact(probed::EMPTY).is_some();
     database.lacks_definitions = result.lacks_definitions && !result.sql.is_some_and(|sql| sql.creates_tables);
     database.replica =
@@ -57,7 +59,8 @@ pub(super) fn from_inner_rules(rules: &[AppliedRuleSet], findings: &[Finding]) -
 fn directory_dump(set: &AppliedRuleSet) -> Option<Database> {
     let kind = DatabaseKind::of_rule_set(&set.id).filter(|kind| *kind == DatabaseKind::PostgresDirectory)?;
     let captured = |capture: Capture<str>| set.captured(capture).map(str::to_owned);
-    let mut dump = Database::new(String::from_utf8(set.root.clone().unwrap_or_default()).ok()?, kind);
+    let mut dump = Database::new(String::new(), kind);
+    dump.set_member(set.root.as_deref().unwrap_or_default());
     (dump.name, dump.version) = (captured(capture::DATABASE), captured(capture::SERVER_VERSION));
     Some(dump)
 }
@@ -67,16 +70,15 @@ fn directory_dump(set: &AppliedRuleSet) -> Option<Database> {
 pub(crate) struct DatabaseList(Vec<Database>);
 
 impl DatabaseList {
-    /// Adds the member at `path`. A path that a command could not spell is left out.
+    /// Adds the member at `path`. A path that is too long for a command is left out.
     pub(crate) fn add(&mut self, path: &[u8], mut database: Database) {
         // The limit applies to each kind, so that many small SQLite files cannot crowd out a dump.
         if database.is_at_limit(&self.0) || path.len() >= MAX_PATH_BYTES {
             return;
         }
-        let Ok(member) = String::from_utf8(normalized(path).into_owned()) else { return };
+        database.set_member(&normalized(path));
         // A later member replaces an earlier one with the same path.
-        self.0.retain(|known| known.member != member);
-        database.member = member;
+        self.0.retain(|known| known.member_path() != database.member_path());
         self.0.push(database);
     }
 
@@ -100,7 +102,7 @@ impl DatabaseList {
     pub(crate) fn into_reported(mut self, rules: &[AppliedRuleSet], format: Format) -> (Vec<Database>, Vec<Database>) {
         if format == Format::File {
             for itself in &mut self.0 {
-                itself.member.clear();
+                itself.set_member(b"");
             }
             return (Vec::new(), self.0);
         }

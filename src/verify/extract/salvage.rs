@@ -144,7 +144,7 @@ pub fn extract_salvaged(
                 RepairChange::Members(new) => {
                     // The new archive has no layers, whatever its name says.
                     let open = || in_memory(&content).encrypted_later(true);
-                    let name = name_of_single_file(file_name).unwrap_or(NAMELESS_FILE);
+                    let name = name_of_single_file(file_name.map(str::as_bytes)).unwrap_or(NAMELESS_FILE);
                     let (extraction, names) = extract_members(&job, new, (&content, name), &open, secrets)?;
                     (extraction, Some(names))
                 }

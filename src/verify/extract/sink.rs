@@ -54,7 +54,7 @@ impl<'a> Destination<'a> {
 impl ReadArchive {
     pub(super) fn for_extraction(archive: &Archive) -> Self {
         Self {
-            file_name: archive.file_name().map(str::to_owned),
+            file_name: archive.file_name(),
             modified: archive.modified(),
             location: archive.location.clone(),
             split: archive.split.clone(),
@@ -126,8 +126,8 @@ impl<'a> Tree<'a> {
 }
 
 /// Returns the name under which a dump or database is extracted, if the archive's own name provides one.
-pub(super) fn name_of_single_file(archive_name: Option<&str>) -> Option<&[u8]> {
-    let name = FileName::new(archive_name?.as_bytes()).without_layers();
+pub(super) fn name_of_single_file(archive_name: Option<&[u8]>) -> Option<&[u8]> {
+    let name = FileName::new(archive_name?).without_layers();
     (!matches!(name, b"" | b"." | b"..")).then_some(name)
 }
 
@@ -142,6 +142,7 @@ pub(super) fn read<'a>(
 ) -> Result<(ReadArchive, Written<'a>), Error> {
     let archive = archive.with_sidecars(&options.read)?;
     let mut read = ReadArchive::for_extraction(&archive);
+    let file_name = archive.exact_file_name().map(<[u8]>::to_vec);
 
     // Writing a hole costs nothing, so its size needs no limit.
     let mut read_options = options.read.clone();
@@ -168,7 +169,7 @@ pub(super) fn read<'a>(
         error: &mut error,
         verifier: SelectionVerifier::new(new_verifier(&reader, options, &mut no_secrets), lists),
         is_single_file: reader.is_single_file(),
-        single_file_name: name_of_single_file(read.file_name.as_deref()),
+        single_file_name: name_of_single_file(file_name.as_deref()),
         policy: job.policy,
         has_unknown_content: reader.has_unknown_content(),
         tar_type: None,

@@ -99,7 +99,7 @@ impl OuterArchives {
         let mut readings = Vec::with_capacity(members.len());
         let mut archive = archive;
         for (depth, member) in (0_u64..).zip(members) {
-            let (name, file_name) = (archive.name().to_owned(), archive.file_name().map(str::to_owned));
+            let (name, file_name) = (archive.name().to_owned(), archive.file_name());
             if depth >= options.limits.nested_archives {
                 let outcome = too_deep(name, members.len(), options.limits.nested_archives);
                 let state = ReadingState::Refused(Box::new(outcome));

@@ -117,7 +117,7 @@ fn read_without_sidecars(
     options: &VerifyOptions,
     secrets: &mut dyn SecretProvider,
 ) -> Result<ReadArchive, Error> {
-    let file_name = archive.file_name().map(str::to_owned);
+    let file_name = archive.file_name();
     let modified = archive.modified();
     let manifest = archive.manifest.take();
     let has_write_ahead_log = archive.has_write_ahead_log;

@@ -108,7 +108,7 @@ impl ArchiveReader {
         secrets: &mut dyn SecretProvider,
         gzip: GzipDecoding,
     ) -> Result<Self, Error> {
-        let file_name = archive.file_name().unwrap_or_default().to_owned();
+        let file_name = archive.file_name().unwrap_or_default();
         let mut reader = Self::open_layers(archive, options, secrets, gzip)?;
         reader.identify(FileName::new(file_name.as_bytes())).map_err(|error| reader.input_error(error))?;
         reader.fetch_zip_passwords(secrets.expected_encryption(), secrets)?;
@@ -128,7 +128,7 @@ impl ArchiveReader {
         secrets: &mut dyn SecretProvider,
         zip_copy: Option<Scratch>,
     ) -> Result<Self, Error> {
-        let file_name = archive.file_name().unwrap_or_default().to_owned();
+        let file_name = archive.file_name().unwrap_or_default();
         let mut reader = Self::open_envelope(archive, options, secrets, GzipDecoding::Parallel)?;
         reader.decodes_anything = true;
         let opened = reader.prepare_zip(zip_copy).and_then(|()| reader.identify(FileName::new(file_name.as_bytes())));
@@ -156,14 +156,14 @@ impl ArchiveReader {
         gzip: GzipDecoding,
     ) -> Result<Self, Error> {
         let name = archive.name().to_owned();
-        let file_name = archive.file_name().map(str::to_owned);
+        let file_name = archive.file_name();
         let is_directory = archive.is_directory();
         let mut outcome = ReadOutcome {
             archive: name.clone(),
             is_directory,
             encryption: match archive.is_exempt_from_encryption() {
                 true => RequiredEncryption::NotApplicable,
-                false => RequiredEncryption::new(secrets.expected_encryption(), archive.file_name()),
+                false => RequiredEncryption::new(secrets.expected_encryption(), archive.file_name().as_deref()),
             },
             needs_signature: !options.trust.certificates.is_empty(),
             ..ReadOutcome::default()

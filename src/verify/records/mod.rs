@@ -26,8 +26,8 @@ use crate::compare::{ChecksumList, ChecksumScope, Record};
 use crate::records::names::{DIRECTORY_CHECKSUMS, RecordKind, SUFFIXES, classify_name, rotated_archive};
 
 pub use directory_cache::FolderChecksums;
-pub(crate) use names::split_generation;
 pub use names::{HOLD_SUFFIX, RECORD_BYTES, par2_base};
+pub(crate) use names::{checksum_file_subject, split_generation};
 pub(crate) use par2_files::{CoveredProperty, Par2Files};
 pub(crate) use shared_files::{CheckedSidecar, Ownership};
 
@@ -229,6 +229,9 @@ fn read_files(
         };
         record.map(|record| dated(record, archive))
     };
+    let is_possible_list =
+        |(_, kind): &mut (_, RecordKind)| *kind == RecordKind::Checksums(ChecksumScope::PossibleList);
+    let possible_lists: Vec<_> = found.extract_if(.., is_possible_list).collect();
     let mut records: Vec<Record> = if archive.file().is_some() || found.len() < 2 {
         found.iter().filter_map(read).collect()
     } else {
@@ -243,6 +246,10 @@ fn read_files(
         }
     }
 
+    // Such a file may also be an old log, or a saved copy of an earlier checksum file.
+    if !records.iter().any(Record::has_digest) {
+        records.extend(possible_lists.iter().filter_map(read));
+    }
     remove_needless_algorithms(&mut records);
     records
 }

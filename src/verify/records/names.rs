@@ -63,6 +63,12 @@ pub(super) fn classify_name(name: &str) -> Option<(RecordKind, &str)> {
     classify_unusual_name(name).or(is_dated_list(name).then_some((RecordKind::Checksums(ChecksumScope::Directory), "")))
 }
 
+/// Returns `NAME` for the name of a checksum file such as `NAME.sha256`.
+pub(crate) fn checksum_file_subject(name: &str) -> Option<&str> {
+    let (kind, archive) = classify_name(name)?;
+    (kind == RecordKind::Checksums(ChecksumScope::Archive)).then_some(archive)
+}
+
 /// Whether a name is that of a list with a date before or after it, such as `SHA256SUMS-2027-01-31`.
 fn is_dated_list(name: &str) -> bool {
     let stem = name.strip_suffix(".txt").unwrap_or(name);

@@ -111,7 +111,7 @@ impl ExpectedMembers {
             let mut list = UnmatchedList::new(None);
             ListReader::read(listing, &mut |line| list.add_line(line))?;
             if list.files.is_empty() {
-                let reason = "it is neither a JSON object nor a checksum with a name, in UTF-8".to_owned();
+                let reason = "it is neither a JSON object nor a name with a checksum of a known algorithm".to_owned();
                 return Err(ListingError::Line { line: 1, reason });
             }
             self.lists.push(list);

@@ -9,7 +9,9 @@ use std::ops::{ControlFlow, Range};
 
 use veritar_archive::{COMPRESSED_SEGMENT, MemberAction, Segment, Sink};
 use veritar_core::code::{self, Code};
-use veritar_core::{Condition, Entry, EntryKind, Finding, KnownSecrets, Timestamp, normalized, to_usize};
+use veritar_core::{
+    ChecksumAlgorithm, Condition, Entry, EntryKind, Finding, KnownSecrets, Timestamp, normalized, to_usize,
+};
 use veritar_envelope::{Proof, SalvagedArchive, is_foreign_text};
 use veritar_io::{ChecksumAlgorithms, ChecksumHasher, Chunk, MemorySource};
 
@@ -167,7 +169,10 @@ impl<'a> Survey<'a> {
             return false;
         };
         self.hole_budget = budget;
-        self.digest = Some((ChecksumHasher::new(ChecksumAlgorithms::default().with(algorithm)), expected));
+        // `b2sum` writes the same lines as `sha512sum`.
+        let alike = ChecksumAlgorithm::ALL.into_iter().filter(|other| other.digest_bytes() == algorithm.digest_bytes());
+        let algorithms = alike.fold(ChecksumAlgorithms::default(), ChecksumAlgorithms::with);
+        self.digest = Some((ChecksumHasher::new(algorithms), expected));
         true
     }
 
@@ -278,7 +283,10 @@ impl Sink for Survey<'_> {
             if let Some((hasher, expected)) = self.digest.take()
                 && !member.is_unsupported
             {
-                let is_same = expected.digest.as_ref().is_some_and(|(_, digest)| hasher.finish_one() == *digest);
+                let is_same = expected
+                    .digest
+                    .as_ref()
+                    .is_some_and(|(_, digest)| hasher.finish().iter().any(|(_, own)| own == digest));
                 member.comparison = compare(is_same, &expected, member.mtime);
             }
         }

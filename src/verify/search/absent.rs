@@ -10,7 +10,7 @@ use veritar_history::date_in;
 use veritar_io::ArchivePath;
 
 use crate::compare::ChecksumList;
-use crate::records::FolderChecksums;
+use crate::records::{FolderChecksums, checksum_file_subject};
 use crate::search::has_archive_suffix;
 
 /// More missing archives than this would tell the user nothing new about one list.
@@ -57,6 +57,9 @@ impl FolderChecksums {
         }
         for (directory, archives) in &by_directory {
             let Some(shelf) = Shelf::new(directory, archives) else { continue };
+            for (missing, sidecar) in shelf.with_only_checksum_file().take(MAX_REPORTED) {
+                absent.entry(missing).or_insert_with(|| finding(&sidecar, Severity::Warning));
+            }
             for path in self.lists_of(&shelf) {
                 let Ok(Some((modified, list))) = self.read(&path) else { continue };
                 let is_of_earlier_run =
@@ -157,6 +160,16 @@ impl<'a> Shelf<'a> {
         };
         let anchors: BTreeSet<Anchor> = self.archives.keys().filter_map(closest).collect();
         if anchors.is_empty() { BTreeSet::from([Anchor::default()]) } else { anchors }
+    }
+
+    /// Returns the archives of which only a file such as `NAME.sha256` is left, each with the name of that file.
+    fn with_only_checksum_file(&self) -> impl Iterator<Item = (ArchivePath, String)> {
+        let names = self.first_child().and_then(|child| child.sibling_names().ok()).unwrap_or_default();
+        names.into_iter().filter_map(|name| {
+            let archive = checksum_file_subject(&name).filter(|archive| is_backup_name(Path::new(archive)))?;
+            let path = self.path_of(archive).filter(|_| !self.has(archive) && !self.is_pruned(archive))?;
+            (!path.exists()).then_some((path, name))
+        })
     }
 
     fn has_file_of(&self, list: &ChecksumList) -> bool {

@@ -118,7 +118,7 @@ fn a_wrong_table_is_reported_with_its_line() {
         "full = '[a'",
         "requires = 'a'",
         "severity = 'tar/truncated=info'",
-        "directory = '~/b'",
+        "directory = '$HOME/b'",
     ] {
         shell.write("c.toml", format!("{SHOP}{line}").as_bytes());
         shell.fails(&format!("{AUDIT} --config c.toml"), 2, &["c.toml:3"]);

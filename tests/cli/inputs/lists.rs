@@ -93,6 +93,42 @@ fn pruned_archives_are_not_missed() {
 }
 
 #[test]
+fn an_old_log_does_not_overrule_a_checksum_file() {
+    let shell = Shell::new(
+        "seq 9 > f; tar -cf a.tar f; sha256sum a.tar > a.tar.log.1; touch -d yesterday a.tar.log.1; seq 99 > f; tar -cf a.tar f",
+    );
+    for current in ["a.tar.log", "a.tar.sha256", "SHA256SUMS"] {
+        shell.ok(&format!(
+            "sha256sum a.tar > {current}; veritar verify --allow-unknown --fail-on warning a.tar; rm {current}"
+        ));
+    }
+}
+
+#[test]
+fn a_copy_is_compared_with_the_list_of_its_original() {
+    let shell = Shell::new(
+        "seq 9999 > f; mkdir -p b/mon; tar -cf b/mon/a.tar f; sha256sum $PWD/b/*/* > b/SHA256SUMS; mv b copy",
+    );
+    shell.ok("veritar verify --allow-unknown --fail-on warning copy");
+    shell.fails("sed -i 's/^2500$/2509/' copy/mon/a.tar; veritar verify --allow-unknown copy", 1, &[]);
+}
+
+#[test]
+fn a_checksum_file_without_its_archive_causes_a_warning() {
+    let shell =
+        Shell::new("seq 9 > f; for n in 1 2 3; do tar -cf a-$n.tar f; sha256sum a-$n.tar > a-$n.tar.sha256; done");
+    shell.ok("rm a-1.tar; veritar verify --allow-unknown --fail-on warning .");
+    shell.fails("rm a-3.tar; veritar verify --allow-unknown .", 0, &["a-3.tar"]);
+}
+
+#[test]
+fn a_listing_from_b2sum_proves_members() {
+    let shell = Shell::new("seq 999 > f; tar -cf a.tar f; b2sum f > list");
+    shell.ok("veritar list --salvage a.tar --listing list");
+    shell.fails("sed -i 's/^250$/259/' a.tar; veritar list --salvage a.tar --listing list", 1, &["differ"]);
+}
+
+#[test]
 fn any_small_file_that_is_named_after_the_archive_may_have_its_checksum() {
     let shell = Shell::new("seq 9999 > f; tar -cf a.tar f; sha256sum a.tar > line; sed -i 's/^2500$/2509/' a.tar");
     for name in ["a.tar-CHECKSUM", "a.tar.checksum", "a.tar.DIGESTS", "a.tar_sum.txt"] {

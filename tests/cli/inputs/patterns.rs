@@ -14,8 +14,13 @@ fn an_exclusion_without_effect_is_named() {
 
 #[test]
 fn a_forbidden_name_in_a_subdirectory_causes_a_warning() {
-    let shell = Shell::new("mkdir shop; seq 99 | tee shop/data > shop/app.lock; tar -cf a.tar shop");
-    for (pattern, exit, code) in [("*.lock", 0, "rule/forbidden-below"), ("**/*.lock", 1, "rule/forbidden")] {
+    let shell =
+        Shell::new("mkdir -p shop/run; seq 99 | tee shop/data shop/run/pid > shop/app.lock; tar -cf a.tar shop");
+    for (pattern, exit, code) in [
+        ("*.lock", 0, "rule/forbidden-below"),
+        ("run/*", 0, "rule/forbidden-below"),
+        ("**/*.lock", 1, "rule/forbidden"),
+    ] {
         shell.write("r.toml", format!("[[entry]]\npath = 'shop/data'\n[[forbidden]]\npath = '{pattern}'").as_bytes());
         let report = shell.fails("veritar verify a.tar --rules r.toml --format jsonl", exit, &[]);
         assert!(report.contains(&format!("\"{code}\"")), "{report}");

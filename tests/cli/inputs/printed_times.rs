@@ -17,14 +17,15 @@ fn every_printed_time_of_day_can_be_pasted() {
     let shell = Shell::new(SETUP);
     let now: i64 = shell.ok("cat now").trim().parse().unwrap();
     // Whatever follows the digits without two spaces may be a zone, so it is pasted too.
-    let time = Regex::new(r"\d{4}-\d\d-\d\d[T ]\d\d:\d\d(:\d\d)?(Z| UTC| ?[+-]\d\d:?\d\d)?").unwrap();
+    let time = Regex::new(r"\d{4}-\d\d-\d\d[T ]\d\d:\d\d(:\d\d(\.\d+)?)?(Z| UTC| ?[+-]\d\d:?\d\d)?").unwrap();
+    let fraction = Regex::new(r"\.\d+").unwrap();
     let commands = [
         "list $(ls b/* | tail -1)",
         "find file b",
         "show $(ls b/* | tail -1)",
         "diff b/*",
         "audit b --verbose",
-        "status r",
+        "status r --format json",
     ];
 
     for zone in ["UTC0", "EST5", "IST-5:30"] {
@@ -35,7 +36,9 @@ fn every_printed_time_of_day_can_be_pasted() {
             pasted.dedup();
             assert!(!pasted.is_empty(), "{command} prints no time: {printed}");
 
-            for text in pasted {
+            // A fraction of a second would not be within the files of `check_options`.
+            for text in pasted.into_iter().map(|text| fraction.replace(text, "")) {
+                let text = &*text;
                 // GNU date says what the text means. The receipt of `status` is an hour younger than the files.
                 let seconds: i64 = shell.ok(&format!("TZ={zone} date -d '{text}' +%s")).trim().parse().unwrap();
                 let is_known = [now, now - 86400].contains(&seconds) || (now + 3600..now + 4500).contains(&seconds);

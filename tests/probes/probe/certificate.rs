@@ -220,7 +220,7 @@ fn validity_agrees_with_openssl() {
     openssl.certificate("leaf", P256, "/CN=leaf", "", Some("b"));
     let bundle = [&pem[..], &openssl.read("b.crt")].concat();
     let result = at(&bundle, until + 1, &[]);
-    assert_eq!(codes(&result), ["certificate/expired"]);
+    assert_eq!(codes(&result), ["certificate/expired", "certificate/expires-soon"]);
     assert_eq!(result.faults()[0].severity, Some(Severity::Warning));
     let result = at(&bundle, until + 2 * day, &[]);
     assert!(result.faults().iter().all(|fault| fault.severity.is_none()) && codes(&result).len() == 2);

@@ -146,10 +146,10 @@ fn names_from_elsewhere_are_not_compared() {
         let tar = Tarball::default().file("sub/a", b"abc").file("b", b"abc").file(LIST, list.as_bytes()).end();
         problems(&compare(LIST, &tar))
     };
-    for good in ["a", "./a", "../sub/a", "../b", "/b", ".//../sub/./a"] {
+    for good in ["a", "./a", "../sub/a", "../b", "/b", "/srv/a", ".//../sub/./a"] {
         assert_eq!(check(&format!("{ABC}  {good}\n")), [""; 0], "{good}");
     }
-    for outside in ["../../a", "/srv/a"] {
+    for outside in ["../../a", "/srv/c"] {
         // An error if nothing at all was compared.
         assert_eq!(check(&format!("{ABC}  {outside}\n")), ["checksum/not-compared"], "{outside}");
         assert_eq!(check(&format!("{ABC}  a\n{ABC}  {outside}\n")), ["checksum/not-compared"], "{outside}");

@@ -502,7 +502,7 @@ fn each_mistake_is_reported_at_its_position() {
         ("[detect]\nall = [\"a\"]\nnone = [\"a\"]", 12, 9, "the pattern `a` is in `none` and also in `all` or `any`"),
         ("[archive]\nentries.max = 5\nentries.min = 1\nentries.why = \"x\"", 11, 9, "entries has no key `max`"),
         ("[archive]\nunique = 1", 11, 10, "`unique` must be a word or a table, not 1"),
-        ("[archive]\nmax-age = \"1 day\"", 11, 11, "invalid duration `1 day`"),
+        ("[archive]\nmax-age = \"1 fortnight\"", 11, 11, "invalid duration `1 fortnight`"),
         (
             "[archive]\nmin-size-ratio = 2",
             11,

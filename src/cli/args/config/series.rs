@@ -63,8 +63,10 @@ fn directory(text: &Spanned<String>, base: &Path, problems: &Problems) -> Option
         Some(Err(reason)) => reason,
         None if text.value.is_empty() => "`directory` takes a path or a URL".to_owned(),
         None if text.value.starts_with('$') => "`directory` is not expanded; write the whole path".to_owned(),
-        None if text.value.contains('*') => "`directory` takes no pattern; put the pattern into `files`".to_owned(),
         None => match home::resolved(Path::new(&text.value), base) {
+            Ok(path) if text.value.contains('*') && !path.exists() => {
+                "`directory` takes no pattern; put the pattern into `files`".to_owned()
+            }
             Ok(path) => return absolute_spellings(&path.to_string_lossy()).into_iter().next(),
             Err(reason) => reason,
         },

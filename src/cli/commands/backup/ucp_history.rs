@@ -18,7 +18,7 @@ pub(super) fn run(args: &UcpApiArgs) -> Result<Exit, CliError> {
         error => CliError::InputOutput(error.to_string()),
     })?;
 
-    let mut out = output::buffered();
+    let mut out = output::document();
     let written = match args.common.format {
         format if format.is_text() && args.common.effort.quiet && history.verdict == Overall::Pass => Ok(()),
         BackupFormat::Text | BackupFormat::Short => write_text(&mut out, &history),

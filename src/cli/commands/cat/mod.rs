@@ -11,7 +11,6 @@ use clap::{Args as ClapArgs, ValueHint};
 use veritar_archive::SkipAllSink;
 use veritar_core::{Charset, ClusterStore, composed, escaped, escaped_message, normalized, unescaped};
 use veritar_io::ArchivePath;
-use veritar_report::listed_name;
 use veritar_verify::{
     ArchiveReader, ExpectedMembers, ReadOptions, Reliance, SeverityOverrides, SimilarPaths, assess_members,
     write_salvaged_tar,
@@ -239,7 +238,7 @@ fn print_extraction(args: &Cat, path: &[u8]) {
     }
     let path = path.strip_suffix(b"/").filter(|path| !path.is_empty()).unwrap_or(path);
     output::print_note("to extract the directory, run:");
-    output::print_message(&format!("  {}", command.option("--to", "restored").operand(listed_name(path))));
+    output::print_message(&format!("  {}", command.option("--to", "restored").operand(escaped(path).to_string())));
 }
 
 fn print_similar(similar: &SimilarPaths, prefix: &[u8]) {
@@ -248,7 +247,7 @@ fn print_similar(similar: &SimilarPaths, prefix: &[u8]) {
     }
     output::print_note("these members have similar paths:");
     for path in similar.best() {
-        output::print_message(&format!("  {}", listed_name(&[prefix, path].concat())));
+        output::print_message(&format!("  {}", escaped(&[prefix, path].concat())));
     }
     if similar.omitted() > 0 {
         output::print_message(&format!("  and {} more", similar.omitted()));
@@ -275,7 +274,7 @@ fn write_tar(
                 return reader.copy_checked(&mut TerminalGuard::new(output::raw()), output_error, options);
             };
             let assessment = assess_members(salvaged, &ExpectedMembers::default(), options)?;
-            let mut out = TerminalGuard::new(output::buffered());
+            let mut out = TerminalGuard::new(output::document());
             let written = write_salvaged_tar(salvaged, &assessment, options, &mut out);
             written.and_then(|_| out.flush()).map_err(|error| output_error(&error))?;
             reader.read(SkipAllSink, |_| Ok(()))
@@ -317,7 +316,7 @@ impl MemberName {
         } else {
             // A pipe cannot be searched first. The name counts as escaped only if `list` would print the decoded path
             // exactly as the user typed it.
-            is_literal = listed_name(&decoded).as_bytes() != typed;
+            is_literal = escaped(&decoded).to_string().as_bytes() != typed;
         }
         if !is_literal {
             name.paths.push(comparable(&decoded));

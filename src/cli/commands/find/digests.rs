@@ -49,7 +49,9 @@ fn add_file(wanted: &mut WantedDigests, path: &Path) -> Result<(), String> {
         return Err("the file has more than a million digests; divide it, and repeat the option".to_owned());
     }
     if count == 0 {
-        return Err("the file has no digests in UTF-8".to_owned());
+        return Err(
+            "the file has no digests of MD5, SHA-1 or SHA-256, or is in UTF-16 without a byte order mark".to_owned()
+        );
     }
     if let Some(first) = first_without {
         let (path, lines) = (escaped_path(path), counted(lines_without, "line"));

@@ -17,9 +17,9 @@ use std::time::{Duration, Instant};
 use clap::builder::TypedValueParser as _;
 use clap::{Args as ClapArgs, ValueEnum, ValueHint};
 use veritar_audit::for_each_archive;
-use veritar_core::{ArchiveCondition, SharedSecrets, counted_as, escaped_message, escaped_short};
+use veritar_core::{ArchiveCondition, SharedSecrets, counted_as, escaped, escaped_message, escaped_short};
 use veritar_io::ArchivePath;
-use veritar_report::{FoundMember, TextWriter as _, listed_name, write_found, write_found_document, write_found_lines};
+use veritar_report::{FoundMember, TextWriter as _, write_found, write_found_document, write_found_lines};
 use veritar_verify::{
     FoundArchives, MemberBounds, NameFilter, NamePattern, ObjectQuery, ObjectUse, Progress, Query, SeverityOverrides,
     has_archive_suffix,
@@ -458,7 +458,7 @@ fn command_for_newest(args: &FindArgs, searched: &[SearchedArchive]) -> Option<S
         let newest = files.max_by_key(|member| member.mtime.seconds)?;
         let command = args.reading.command("cat", &archive.path);
         let command = if args.objects { command.flag("--objects") } else { command };
-        Some(command.operand(listed_name(&newest.path)).to_string())
+        Some(command.operand(escaped(&newest.path).to_string()).to_string())
     })
 }
 

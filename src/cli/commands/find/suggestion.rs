@@ -1,7 +1,6 @@
 //! Suggests a wider pattern when the typed one matches nothing.
 
-use veritar_core::{clipped_path, shell_quoted};
-use veritar_report::listed_name;
+use veritar_core::{clipped_path, escaped, shell_quoted};
 use veritar_verify::NamePattern;
 
 use crate::cli::terminal::output;
@@ -72,7 +71,7 @@ impl Suggestion {
             "{}; try `{}`, which finds `{}`",
             self.reason,
             self.arguments,
-            listed_name(&self.example)
+            escaped(&self.example)
         ));
     }
 }

@@ -338,11 +338,14 @@ impl Definition {
                 to_verify = needed_by.includes_verify();
             }
         }
-        let words = argument.option.iter().chain(&value);
+        let words: Vec<String> = match (&argument.option, value) {
+            (Some(option), Some(value)) if value.starts_with('-') => vec![format!("{option}={value}")],
+            (option, value) => option.iter().cloned().chain(value).collect(),
+        };
         if to_verify {
-            self.verify.extend(words.clone().cloned());
+            self.verify.extend(words.iter().cloned());
         }
-        self.merge.extend(words.cloned());
+        self.merge.extend(words);
         Ok(())
     }
 }

@@ -102,9 +102,9 @@ pub(super) fn manifest(job: &JobArgs, schedule: Option<&str>, definition: &Defin
     Ok(text)
 }
 
-/// Escapes `$(`, because Kubernetes expands `$(NAME)` in arguments.
+/// Escapes `$`, because Kubernetes expands `$(NAME)` and reduces `$$` in arguments and variables.
 fn escaped(word: &str) -> String {
-    word.replace("$(", "$$(")
+    word.replace('$', "$$")
 }
 
 /// Returns a policy that fails the Job at once on these exit codes. Evicted pods do not count as failures.

@@ -246,7 +246,7 @@ impl FromArgMatches for AuditLine {
 
 pub(crate) fn run(args: &Job) -> Result<Exit, CliError> {
     let text = render(&args.cluster);
-    let mut out = output::buffered();
+    let mut out = output::document();
     let script = match &text {
         Ok(text) => text,
         // A shell that reads the script from a pipe would succeed on empty input, so it gets a script that fails.

@@ -61,6 +61,15 @@ fn secret(name: &str, file: &ContainerFile) -> String {
     format!("{name}-{}", file.name)
 }
 
+/// Quotes a field of `--mount`, which Docker reads as CSV.
+fn mount_field(key: &str, value: &str) -> String {
+    if value.contains([',', '"', '\n', '\r']) {
+        format!("\"{key}={}\"", value.replace('"', "\"\""))
+    } else {
+        format!("{key}={value}")
+    }
+}
+
 /// Returns the shell command that creates a service whose tasks run once. The command prints the ID of the service.
 fn service(
     job: &JobArgs,
@@ -81,7 +90,8 @@ fn service(
     lines.extend(cpus.map(|cpus| format!("--limit-cpu={cpus}")));
     lines.extend(definition.directories.iter().map(|(directory, is_written)| {
         let readonly = if *is_written { "" } else { ",readonly" };
-        shell_quoted(&format!("--mount=type=bind,source={directory},target={directory}{readonly}"))
+        let [source, target] = ["source", "target"].map(|key| mount_field(key, directory));
+        shell_quoted(&format!("--mount=type=bind,{source},{target}{readonly}"))
     }));
     lines.extend(definition.variables.iter().map(|(name, value)| shell_quoted(&format!("--env={name}={value}"))));
     for file in definition.files.iter().filter(|file| is_needed(file)) {

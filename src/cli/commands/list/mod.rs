@@ -271,7 +271,8 @@ impl ListingRun<'_> {
     fn output(&self) -> Box<dyn Write> {
         match &self.marks {
             Some(marks) => Box::new(marks.clone()),
-            None => Box::new(output::raw()),
+            None if self.args.format == ListFormat::Sha256sum => Box::new(output::raw()),
+            None => Box::new(veritar_core::LogFilter::new(output::raw())),
         }
     }
 

@@ -2,9 +2,9 @@
 
 use std::io::Write as _;
 
-use veritar_core::ArchiveCondition;
+use veritar_core::{ArchiveCondition, escaped};
 use veritar_io::ArchivePath;
-use veritar_report::{ListingSelection, listed_name};
+use veritar_report::ListingSelection;
 use veritar_verify::FoundArchives;
 
 use super::marks::MarkedLines;
@@ -49,7 +49,7 @@ pub(super) fn run(
             continue;
         }
         if args.format == ListFormat::Text {
-            writeln!(output::raw(), "{}:", listed_name(path.name().as_bytes()))
+            writeln!(veritar_core::LogFilter::new(output::raw()), "{}:", escaped(path.name().as_bytes()))
                 .map_err(|error| CliError::output(&error))?;
         }
         let files = ArchiveFiles::new(path, &[])?;

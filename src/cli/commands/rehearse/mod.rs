@@ -332,7 +332,7 @@ fn finish(
         let written = match args.format {
             ReportFormat::Text => write(&mut output::text(), args.format),
             ReportFormat::Json | ReportFormat::Jsonl => {
-                write(&mut TextOutput::new(output::buffered(), None), args.format)
+                write(&mut TextOutput::new(output::document(), None), args.format)
             }
         };
         errors.extend(written.err().map(|error| CliError::output(&error)));

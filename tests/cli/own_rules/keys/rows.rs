@@ -65,7 +65,7 @@ pub(super) const CONDITIONS: &[Condition] = &[
         rule: "[[object]]\npath = 'swarm/services/*'\ncount = { min = 3 }",
         good: "night=before; pack() { zstd -dc < corpus/../tests/data/incident/$night.tar.zst; }",
         bad: "night=after",
-        code: "rule/count",
+        code: "rule/missing",
         ..CONDITION
     },
     Condition {

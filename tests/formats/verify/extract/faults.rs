@@ -358,8 +358,10 @@ fn each_failed_sync_of_a_repair_is_reported() {
     let site = Site::new();
     site.shell("mkdir new; seq 999 > file; tar -czf damaged file; echo 'The backup has finished.' >> damaged");
 
-    // The file is synced first, and then its directory.
-    for (fault, code, files) in [("EIO:when=1", 4, 0), ("EIO:when=2", 4, 0), ("EINVAL:when=2", 0, 1)] {
+    // The file is synced when it is complete and when it is renamed, and then its directory.
+    for (fault, code, files) in
+        [("EIO:when=1", 4, 0), ("EIO:when=2", 4, 0), ("EIO:when=3", 4, 0), ("EINVAL:when=3", 0, 1)]
+    {
         let strace = format!("strace -o trace -e inject=fsync:error={fault}");
         let run = site.run(&format!("exec {strace} \"$veritar\" repair damaged --to new/repaired"));
         assert_eq!((run.code, site.names("new").len()), (Some(code), files), "{fault}: {}", run.text);

@@ -23,7 +23,7 @@ use tokio::time::timeout;
 use tracing::debug;
 
 use super::error::{IncompleteList, NoConditionalWrites, element, explained};
-use super::outage::{MAX_SILENCE, Outages};
+use super::outage::Outages;
 use super::profile::Profile;
 use super::settings::variable;
 use super::url::Scheme;
@@ -36,6 +36,10 @@ const CONNECT_TIMEOUT: Duration = Duration::from_secs(10);
 
 /// A request to a server that has been given up gets one attempt of this length.
 const LAST_ATTEMPT: Duration = Duration::from_secs(10);
+
+/// A request is only repeated within this time from its start, which includes the time of a slow upload. It keeps its
+/// signature, which S3 accepts for 15 minutes. [`Outages`] gives up a silent server much earlier.
+const RETRY_PERIOD: Duration = Duration::from_mins(14);
 
 /// The maximum number of retries of a request.
 const RETRIES: usize = 8;
@@ -54,7 +58,7 @@ const NOT_IMPLEMENTED: u16 = 501;
 const UNAVAILABLE: u16 = 503;
 
 pub(super) fn retries() -> RetryConfig {
-    RetryConfig { backoff: BACKOFF, max_retries: RETRIES, retry_timeout: MAX_SILENCE }
+    RetryConfig { backoff: BACKOFF, max_retries: RETRIES, retry_timeout: RETRY_PERIOD }
 }
 
 pub(super) fn client_options() -> io::Result<ClientOptions> {
@@ -251,7 +255,9 @@ impl HttpService for Client {
         let is_head = *request.method() == Method::HEAD;
         let mut response = self.execute_logged(request).await?;
         // `object_store` takes the first status for a missing file, and retries the second. Both call for GET instead.
-        if is_head && matches!(response.status().as_u16(), METHOD_NOT_ALLOWED | NOT_IMPLEMENTED) {
+        let lacks_head = is_head && matches!(response.status().as_u16(), METHOD_NOT_ALLOWED | NOT_IMPLEMENTED);
+        // Nor does asking again help if a web server lacks another method.
+        if lacks_head || (self.store.is_none() && response.status() == NOT_IMPLEMENTED) {
             *response.status_mut() = BAD_REQUEST.try_into().unwrap_or(response.status());
         }
         if self.store == Some(Scheme::S3) && matches!(response.status().as_u16(), BAD_REQUEST | NOT_IMPLEMENTED) {

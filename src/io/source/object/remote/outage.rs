@@ -8,7 +8,7 @@ use std::sync::{Mutex, MutexGuard, PoisonError};
 use std::time::{Duration, Instant};
 
 /// A server is given up after this long without an answer.
-pub(super) const MAX_SILENCE: Duration = Duration::from_mins(3);
+const MAX_SILENCE: Duration = Duration::from_mins(3);
 
 /// The servers whose last request has failed, each with the time since which it has been silent.
 pub(super) struct Outages(Mutex<BTreeMap<String, Instant>>);

@@ -80,7 +80,8 @@ impl ObjectUrl {
             };
             let response = response.map_err(|error| explained(&error))?;
             let headers = response.extensions.get::<ResponseHeaders>();
-            let has_ranges = !self.is_web() || headers.is_some_and(ResponseHeaders::accept_ranges);
+            let announces_ranges = headers.is_some_and(ResponseHeaders::accept_ranges);
+            let has_ranges = !self.is_web() || (announces_ranges && sends_ranges(&*store, &path).await);
             let checksum = checksum_in(&response);
             Ok(Object { store, path, is_web: self.is_web(), meta: response.meta, has_ranges, checksum, content: None })
         })
@@ -320,6 +321,12 @@ impl Object {
         }
         wait(async { self.get(0..1).await.map(drop) })
     }
+}
+
+/// A web server may announce ranges, and then send the whole file (RFC 9110, section 14.2).
+async fn sends_ranges(store: &dyn ObjectStore, path: &Path) -> bool {
+    let first_byte = GetOptions { range: Some(GetRange::Bounded(0..1)), ..GetOptions::default() };
+    !matches!(store.get_opts(path, first_byte).await, Err(Error::NotSupported { .. }))
 }
 
 /// Whether another kind of request for the same object may succeed. None can if the object is missing or the server
