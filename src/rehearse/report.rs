@@ -7,7 +7,7 @@ use std::io::{self, Write};
 use std::time::Duration;
 
 use veritar_core::code::{self, OnError, Severity};
-use veritar_core::{Finding, counted, escaped, escaped_message};
+use veritar_core::{Finding, counted, escaped, escaped_message, escaped_path_text};
 use veritar_history::document::{Overall, RehearsalReport, RehearsedArchive, RestoredTable, Step};
 use veritar_report::{TextWriter, styled_verdict, write_json_pretty};
 
@@ -148,7 +148,7 @@ impl From<&Rehearsal> for RehearsedArchive {
 }
 
 fn write_rehearsal(out: &mut dyn TextWriter, rehearsal: &Rehearsal) -> io::Result<()> {
-    let source = escaped(rehearsal.source.as_bytes());
+    let source = escaped_path_text(&rehearsal.source);
     let product = if rehearsal.product == crate::UNKNOWN_PRODUCT { "unknown product" } else { &rehearsal.product };
     writeln!(out, "{} {source}: {}", styled_verdict(rehearsal.verdict()), escaped_message(product))?;
     if let Some(error) = &rehearsal.error {

@@ -1,11 +1,10 @@
 //! Writes the script that restores a dump on a real server.
 
 use std::io::{ErrorKind, Write};
-use std::path::Path;
 
 use veritar_archive::{SqlEngine, is_postgres_dump};
 use veritar_core::code::{self, Severity};
-use veritar_core::{Finding, SecretProvider};
+use veritar_core::{Finding, SecretProvider, path_from_text};
 use veritar_history::document::DatabaseKind;
 use veritar_probe::means_no_data;
 use veritar_verify::{Outcome, ReadOptions};
@@ -43,7 +42,7 @@ impl ScriptFormat {
 
         let has_several_files =
             outcome.facts.other_databases.iter().any(|found| found.kind == DatabaseKind::PostgresDirectory);
-        let is_directory = Path::new(&outcome.source).is_dir();
+        let is_directory = path_from_text(&outcome.source).is_dir();
         let head = if has_several_files || is_directory { Vec::new() } else { source.head(context)? };
         match SqlEngine::of_sql(&head) {
             _ if has_several_files && is_directory => Ok(Self::PostgresDirectory),
@@ -76,7 +75,7 @@ pub fn write_restore_script(
 
     let options = RehearsalOptions { read: read.clone(), ..RehearsalOptions::default() };
     let context = &mut RehearsalContext { options: &options, secrets };
-    let (source, path) = (Source::Archive(dump), Path::new(&dump.outcome.source));
+    let (source, path) = (Source::Archive(dump), &path_from_text(&dump.outcome.source));
     let written = match ScriptFormat::of(dump.outcome, &source, context)? {
         ScriptFormat::PostgresDirectory => postgres::write_script(&Dump::Directory(path), database, context, out, warn),
         ScriptFormat::PostgresCustom => postgres::write_script(&Dump::Custom(&source), database, context, out, warn),

@@ -2,7 +2,7 @@
 
 use std::io::{self, Write};
 
-use veritar_core::{escaped, escaped_message};
+use veritar_core::{escaped, escaped_message, escaped_path_text};
 use veritar_verify::{Digests, LayerReport, ReadOutcome, WalkSummary};
 
 use crate::listing::ArchiveFile;
@@ -18,7 +18,7 @@ pub fn write_layers(out: &mut dyn Write, outcome: &ReadOutcome, files: &[Archive
     }
     for file in files {
         if file.source != outcome.archive {
-            write_row(out, "file", &format!("{}, {} bytes", escaped(file.source.as_bytes()), file.bytes))?;
+            write_row(out, "file", &format!("{}, {} bytes", escaped_path_text(&file.source), file.bytes))?;
         }
         file.digests.iter().try_for_each(|(name, digest)| write_row(out, name, digest))?;
     }

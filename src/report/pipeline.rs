@@ -7,7 +7,7 @@ use std::path::{Component, Path};
 
 use jiff::Timestamp;
 use veritar_core::code::Severity;
-use veritar_core::{CertificateTime, escaped, escaped_message, escaped_short};
+use veritar_core::{CertificateTime, escaped_message, escaped_path_text, escaped_short};
 use veritar_history::document::{ArchiveRecord, Finding};
 use veritar_io::ObjectUrl;
 
@@ -84,7 +84,7 @@ impl PrintableRecord for ArchiveRecord {
     }
 
     fn name(&self) -> String {
-        escaped(self.source.as_bytes()).to_string()
+        escaped_path_text(&self.source)
     }
 }
 

@@ -11,8 +11,8 @@ use std::io;
 use anstyle::{AnsiColor, Style};
 use veritar_core::code::{self, Code, Severity};
 use veritar_core::{
-    Container, Finding, FindingKind, LayerFormat, counted, counted_as, escaped, escaped_message, escaped_short,
-    human_bytes, to_u64,
+    Container, Finding, FindingKind, LayerFormat, counted, counted_as, escaped, escaped_message, escaped_path_text,
+    escaped_short, human_bytes, to_u64,
 };
 use veritar_history::document::Overall;
 use veritar_rule::{ARCHIVE_ONLY, CoverageStatus};
@@ -171,7 +171,7 @@ fn write_in_groups(
 
 /// The beginning of a line about an archive: its verdict and its name.
 pub(crate) fn subject(report: &ArchiveReport) -> String {
-    format!("{} {}: ", styled_verdict(report.verdict()), escaped(report.source().as_bytes()))
+    format!("{} {}: ", styled_verdict(report.verdict()), escaped_path_text(report.source()))
 }
 
 /// The verdict in capitals and in colour.
@@ -499,7 +499,7 @@ fn write_coverage(out: &mut dyn TextWriter, outcome: &Outcome, verbose: bool) ->
             let _ = write!(text, ": {}", line.status.as_str());
         }
         if let Some(source) = &line.covered_by {
-            let _ = write!(text, " (see {})", escaped(source.as_bytes()));
+            let _ = write!(text, " (see {})", escaped_path_text(source));
         }
         if verbose && let Some(note) = &line.note {
             let _ = write!(text, "; {}", escaped(note.as_bytes()));

@@ -3,7 +3,7 @@
 //! A server never gets bytes that have not been verified, because `veritar extract` delivers the files only after the
 //! last checksum. Everything is restored under a new name, so no step replaces existing data.
 
-use veritar_core::escaped;
+use veritar_core::escaped_path_text;
 use veritar_history::document::{ArchiveRecord, Database, DatabaseKind, is_generic_rule_set};
 use veritar_history::{ItemKind, Loss};
 
@@ -62,7 +62,7 @@ impl SeriesRestore<'_> {
         if let further @ 1.. = losses.len().saturating_sub(MAX_NAMED_LOSSES) {
             subjects += &format!(" and {further} more (`lost_items` in the JSON report)");
         }
-        let action = format!("Recover {subjects} from {}", escaped(newest.source.as_bytes()));
+        let action = format!("Recover {subjects} from {}", escaped_path_text(&newest.source));
         let mut steps = vec![Step { action, ..files::step(self.archives, &directory, self.options) }];
         steps.extend(files::is_inner_chain(self.archives).then(|| join_inner_chain(&directory)));
 

@@ -40,6 +40,21 @@ fn a_plain_web_server_is_enough() {
 }
 
 #[test]
+fn jobs_whose_names_differ_only_in_a_legacy_encoding_are_two_series() {
+    let shell = Shell::new(
+        r#"mkdir b; seq 5000 > f
+           for days in 22 21 20; do tar -czf b/$'M\xf6ller'-$(date -ud "$days days ago" +%F).tar.gz f; done
+           for days in 2 1 0; do tar -czf b/$'M\xfcller'-$(date -ud "$days days ago" +%F).tar.gz f; done"#,
+    );
+    // The second audit uses the stored results.
+    for _ in 0..2 {
+        let report = shell.fails("veritar audit b --results results", 1, &[]);
+        assert!(report.contains("2 series") && report.contains(r"M\xf6ller"), "{report}");
+    }
+    shell.ok(r"veritar audit b/$'M\xfcller'-*");
+}
+
+#[test]
 fn a_number_equals_its_own_spelling() {
     let shell = Shell::new(r#"echo '{"a": 1.0, "b": 1e3, "c": 9007199254740993}' > f.json; tar -cf a.tar f.json"#);
     for (equals, exit) in [("/a=1.0", 0), ("/a=1", 0), ("/b=1e3", 0), ("/a=1.5", 1), ("/c=9007199254740992", 1)] {
@@ -92,6 +107,7 @@ fn the_key_of_encrypted_values_in_etcd_is_named() {
         let report = shell.ok(&format!("veritar {command}"));
         assert!(report.contains("aescbc:v1:current") && !report.contains("retired"), "{report}");
     }
+    assert!(shell.ok("veritar verify --format json b/snapshot.db").contains("etcd/encrypted-values"));
 }
 
 #[test]
@@ -99,7 +115,7 @@ fn a_manager_without_its_log_is_not_called_a_worker() {
     let shell =
         Shell::new(&format!("tar -xf {}; mv swarm/raft swarm/raft.old; tar -cf a.tar swarm", at("good/swarm.tgz")));
     let report = shell.fails("veritar verify a.tar", 1, &[]);
-    assert!(report.contains("that of a manager") && !report.contains("from a worker"), "{report}");
+    assert!(report.contains("moved or renamed") && !report.contains("from a worker"), "{report}");
 }
 
 #[test]

@@ -5,7 +5,7 @@
 use std::collections::BTreeSet;
 use std::io;
 
-use veritar_core::{FindingKind, escaped, escaped_message};
+use veritar_core::{FindingKind, escaped, escaped_message, escaped_path_text};
 use veritar_history::cluster::{AuditedArchive as _, PartKind};
 use veritar_history::document::ArchiveRecord;
 use veritar_report::{GREEN, RED, TextWriter};
@@ -123,7 +123,7 @@ pub(super) fn write_vendor_checks(
             newest_first.find(|record| !record.is_deleted && record.facts().met_vendor_check.as_deref() == Some(check));
         let Some(record) = accepted else { continue };
 
-        let name = escaped(record.file_name().as_bytes());
+        let name = escaped_path_text(record.file_name());
         let problem = if part.kind == PartKind::Images && record.part() != Some(PartKind::Images) {
             "has no images, which are in docker/registry/v2; make a backup with `veritar backup images`"
         } else {

@@ -6,7 +6,9 @@ use std::collections::BTreeSet;
 use std::io;
 
 use veritar_core::code::Severity;
-use veritar_core::{counted, counted_as, escaped, escaped_message, escaped_short, human_bytes, human_duration};
+use veritar_core::{
+    counted, counted_as, escaped, escaped_message, escaped_path_text, escaped_short, human_bytes, human_duration,
+};
 use veritar_history::cluster::AuditedArchive as _;
 use veritar_history::document::{ArchiveRecord, Unverified};
 use veritar_report::{DIMMED, GREEN, RED, TextWriter, YELLOW, explain_finding, write_message};
@@ -260,7 +262,7 @@ fn write_ignored(out: &mut dyn TextWriter, audit: &Audit) -> io::Result<()> {
 fn write_unidentified(out: &mut dyn TextWriter, audit: &Audit, records: &[ArchiveRecord]) -> io::Result<()> {
     for record in audit.unidentified.iter().filter_map(|index| records.get(*index)) {
         let reason = &record.failure().unwrap_or_default();
-        let source = escaped(record.source.as_bytes());
+        let source = escaped_path_text(&record.source);
         out.headline(&format!("  unidentified {source}: "), &escaped_message(reason))?;
     }
     if !audit.unidentified.is_empty() {
@@ -284,7 +286,7 @@ fn write_unverified(out: &mut dyn TextWriter, records: &[ArchiveRecord]) -> io::
     for (state, word) in [(Unverified::Failed, "failed"), (Unverified::Missing, "missing")] {
         for record in in_state(state).take(MAX_UNVERIFIED) {
             let reason = escaped_message(record.error.as_deref().unwrap_or_default());
-            out.headline(&format!("  {word} {}: ", escaped(record.source.as_bytes())), &reason)?;
+            out.headline(&format!("  {word} {}: ", escaped_path_text(&record.source)), &reason)?;
         }
         let more = in_state(state).skip(MAX_UNVERIFIED).count();
         if more > 0 {
@@ -387,7 +389,7 @@ pub fn write_audited_archives(out: &mut dyn TextWriter, audit: &Audit, records: 
     writeln!(out, "\narchives")?;
     for (index, record) in records.iter().enumerate().filter(|(_, record)| !record.is_deleted) {
         let verdict = audit.series.verdict_of(index, record).as_str();
-        writeln!(out, "  {verdict:<12} {:>10}  {}", human_bytes(record.bytes), escaped(record.source.as_bytes()))?;
+        writeln!(out, "  {verdict:<12} {:>10}  {}", human_bytes(record.bytes), escaped_path_text(&record.source))?;
     }
     Ok(())
 }

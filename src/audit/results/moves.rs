@@ -4,6 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::io;
 use std::path::{Path, PathBuf};
 
+use veritar_core::path_from_text;
 use veritar_io::ArchivePath;
 
 use super::file_stem;
@@ -42,7 +43,7 @@ impl PathHistory {
             let Some(sighting) = self.sighting(name)? else { continue };
             let new_path = |(origin, now): &(Origin, PathBuf)| {
                 let (Origin::Moved(earlier) | Origin::Copied(earlier)) = origin;
-                let below = Path::new(&sighting.path).strip_prefix(earlier).ok()?;
+                let below = path_from_text(&sighting.path).strip_prefix(earlier).ok()?.to_owned();
                 let archive = ArchivePath::File(now.components().chain(below.components()).collect());
                 let is_its_past =
                     times.get(&archive.absolute_name()).is_some_and(|now| sighting.archive.modified < *now);
@@ -70,10 +71,10 @@ impl PathHistory {
         for name in names {
             let foreign = stem_and_content(name).filter(|(stem, _)| !own_stems.contains(*stem));
             let Some((archive, now)) = foreign.and_then(|(_, content)| by_content.get(content)) else { continue };
-            let path = PathBuf::from(archive.absolute_name());
+            let path = path_from_text(&archive.absolute_name());
             let Ok(below) = path.strip_prefix(directory) else { continue };
             let Some(sighting) = self.sighting(name)? else { continue };
-            let file = Path::new(&sighting.path);
+            let file = &path_from_text(&sighting.path);
             if !file.is_absolute() || file.starts_with(directory) || !file.ends_with(below) {
                 continue;
             }

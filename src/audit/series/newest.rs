@@ -4,10 +4,9 @@
 //! chain that leads to such a record shows which archive to read next.
 
 use std::collections::BTreeSet;
-use std::path::Path;
 
 use veritar_core::code::{self, Code};
-use veritar_core::{Finding, Location, parent_path_str};
+use veritar_core::{Finding, Location, parent_path_str, path_from_text};
 use veritar_history::TimeSource;
 use veritar_history::document::ArchiveRecord;
 
@@ -94,7 +93,7 @@ impl AllSeries<'_> {
             for (position, member) in group.members.iter().enumerate().rev() {
                 let Some(record) = member.file.record() else { continue };
                 let is_unfinished = position > 0 && member.file.is_being_written(self.options.restore_time);
-                if is_unfinished || !Path::new(&record.source).starts_with(directory) {
+                if is_unfinished || !path_from_text(&record.source).starts_with(directory) {
                     continue;
                 }
                 ends.insert(position);

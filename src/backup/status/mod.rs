@@ -28,7 +28,7 @@ use jiff::SignedDuration;
 use schemars::JsonSchema;
 use serde::Serialize;
 use veritar_core::known::recorded;
-use veritar_core::{PrintedCommand, escaped_path};
+use veritar_core::{PrintedCommand, escaped_path, path_text};
 use veritar_history::document::{Jobs, Overall, Receipt, SeriesId, Tool, is_origin};
 use veritar_history::judgement::{Deadline, Objection};
 use veritar_history::{
@@ -259,7 +259,7 @@ impl Status {
         for ((product, id), runs) in found {
             let newest = runs.iter().max_by_key(|run| (run.kind == RunKind::Good, run.run.created_seconds));
             let archive = newest.map(|run| target.path().join(&run.run.archive));
-            let table = archive.and_then(|archive| expected.grouping.tables.of(&archive.to_string_lossy()));
+            let table = archive.and_then(|archive| expected.grouping.tables.of(&path_text(archive)));
             if self.select(product, id, runs, table, expected) {
                 let runs = oldest_first(runs, now);
                 let limit = age_limit(&runs, table, expected, now);

@@ -6,7 +6,7 @@ use std::time::Duration;
 use clap::{Args as ClapArgs, ValueEnum, ValueHint};
 use jiff::{SignedDuration, Timestamp};
 use veritar_audit::{AuditOptions, PartKind, Partition, UserOptions, options_to_repeat};
-use veritar_core::shell_quoted;
+use veritar_core::{path_text, shell_quoted};
 use veritar_history::{SeriesTable, SeriesTables};
 use veritar_io::ArchivePath;
 use veritar_rule::is_vendor_check;
@@ -326,8 +326,7 @@ pub(crate) fn repeated_options(
 ) -> UserOptions {
     let keys = &reading.keys;
     // `veritar restore` runs its steps in another directory.
-    let located =
-        |value: &Path| shell_quoted(&value.canonicalize().unwrap_or_else(|_| value.to_owned()).to_string_lossy());
+    let located = |value: &Path| shell_quoted(&path_text(value.canonicalize().unwrap_or_else(|_| value.to_owned())));
     let rule_set =
         |name: &String| if Path::new(name).is_file() { located(Path::new(name)) } else { shell_quoted(name) };
     let mut rules: Vec<String> = checks.rules.iter().map(|name| format!("--rules {}", rule_set(name))).collect();

@@ -12,7 +12,7 @@ use std::process::{Command, Stdio};
 use tracing::debug;
 use veritar_audit::JOB_FILES;
 use veritar_core::{
-    ExpectedEncryption, Opening, Secret, SecretProvider, before_secret, decode_text, escaped, escaped_path,
+    ExpectedEncryption, Opening, Secret, SecretProvider, before_secret, decode_text, escaped, escaped_path, path_text,
     shell_quoted,
 };
 use veritar_envelope::{has_age_identity, has_secret_key};
@@ -346,7 +346,7 @@ pub(crate) fn opening_with_secrets(typed: &SecretArgs) -> Opening {
 /// Returns the quoted path of the passphrase file, if there is exactly one and the restore steps can name it.
 pub(crate) fn only_passphrase_file(typed: &SecretArgs) -> Option<String> {
     let [path] = &typed.passphrase_file[..] else { return None };
-    is_lasting(path).then(|| shell_quoted(&path.to_string_lossy()))
+    is_lasting(path).then(|| shell_quoted(&path_text(path)))
 }
 
 fn is_lasting(path: &Path) -> bool {

@@ -9,6 +9,7 @@ mod code_pages;
 mod decode;
 mod duration;
 mod log_commands;
+mod paths;
 mod quoting;
 mod size;
 mod unescape;
@@ -24,6 +25,7 @@ pub use charset::{Charset, CharsetGuesser, ContentDecoder};
 pub use decode::{TextDecoder, decode_text, decode_utf8, text_reader};
 pub use duration::{DurationError, DurationKind, human_duration, parse_duration};
 pub use log_commands::{LogFilter, is_before_marker_bracket, with_marker_brackets_as};
+pub use paths::{escaped_path_text, path_from_text, path_text};
 pub use quoting::{postgres_name, shell_quoted, shell_quoted_bytes, shell_quoted_path, toml_quoted};
 pub use size::{SizeError, human_bytes, parse_size};
 pub use unescape::{read_escape, unescaped};
@@ -46,6 +48,8 @@ pub fn escaped_message(text: &str) -> String {
     for character in text.chars() {
         if is_plain(character) || character == '\\' {
             shown.push(character);
+        } else if let Some(byte) = paths::byte_of_stand_in(character) {
+            shown.push_str(&escaped(&[byte]).to_string());
         } else {
             // Writing to a string cannot fail.
             let _ = write_escaped(&mut shown, character);
@@ -242,7 +246,7 @@ pub fn is_plain(character: char) -> bool {
         // These characters change the direction of text, are invisible, or are Unicode noncharacters.
         '\u{200B}'..='\u{200F}' | '\u{2028}'..='\u{202E}' | '\u{2060}'..='\u{206F}' | '\u{FEFF}' | '\u{061C}' => false,
         '\u{FFF9}'..='\u{FFFF}' | '\u{E0000}'..='\u{E007F}' => false,
-        _ => !character.is_control(),
+        _ => !character.is_control() && paths::byte_of_stand_in(character).is_none(),
     }
 }
 

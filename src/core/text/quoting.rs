@@ -2,8 +2,9 @@
 //! themselves, and no marker of a CI system, so no later escaping changes them.
 
 use std::ffi::OsStr;
+use std::os::unix::ffi::OsStrExt as _;
 
-use super::{is_plain, with_marker_brackets_as};
+use super::{is_plain, path_from_text, path_text, with_marker_brackets_as};
 
 fn has_marker(text: &str) -> bool {
     with_marker_brackets_as(text, "") != text
@@ -38,12 +39,12 @@ pub fn shell_quoted(word: &str) -> String {
         return format!("'{word}'");
     }
 
-    escaped_for_shell(word.as_bytes())
+    escaped_for_shell(path_from_text(word).as_os_str().as_encoded_bytes())
 }
 
 /// Like [`shell_quoted`], for a path that need not be UTF-8.
 pub fn shell_quoted_bytes(word: &[u8]) -> String {
-    str::from_utf8(word).map_or_else(|_| escaped_for_shell(word), shell_quoted)
+    shell_quoted(&path_text(OsStr::from_bytes(word)))
 }
 
 /// Quotes a path for bash, so that no program mistakes it for an option either.

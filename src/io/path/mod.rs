@@ -12,7 +12,7 @@ use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::time::{Duration, SystemTime, UNIX_EPOCH};
 
-use veritar_core::{PrintedCommand, escaped};
+use veritar_core::{PrintedCommand, escaped_path_text, path_from_text, path_text};
 
 use crate::source::{ObjectUrl, ReadAt, SizedFile, SourceReader};
 
@@ -73,7 +73,7 @@ impl ArchivePath {
 
     /// Turns the `source` field of a report back into a path. Text that cannot be parsed is treated as a file name.
     pub fn from_report_source(source: &str) -> Self {
-        Self::parse(source.into()).unwrap_or_else(|_| Self::File(source.into()))
+        Self::parse(path_from_text(source).into()).unwrap_or_else(|_| Self::File(path_from_text(source)))
     }
 
     /// Whether this is standard input.
@@ -90,7 +90,7 @@ impl ArchivePath {
     pub fn name(&self) -> String {
         match self {
             Self::StandardInput => "standard input".to_owned(),
-            Self::File(path) => path.to_string_lossy().into_owned(),
+            Self::File(path) => path_text(path),
             Self::Object(object) => object.url.to_string(),
         }
     }
@@ -109,7 +109,7 @@ impl ArchivePath {
     /// Like [`Self::name`], but makes the path of a local file absolute.
     pub fn absolute_name(&self) -> String {
         match self.file().map(std::path::absolute) {
-            Some(Ok(absolute)) => absolute.to_string_lossy().into_owned(),
+            Some(Ok(absolute)) => path_text(absolute),
             Some(Err(_)) | None => self.name(),
         }
     }
@@ -338,6 +338,6 @@ impl From<&Path> for ArchivePath {
 /// Shows the name with control characters escaped, for use in messages.
 impl fmt::Display for ArchivePath {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        fmt::Display::fmt(&escaped(self.name().as_bytes()), f)
+        fmt::Display::fmt(&escaped_path_text(&self.name()), f)
     }
 }

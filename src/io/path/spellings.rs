@@ -2,6 +2,8 @@
 
 use std::path::{Component, Path, PathBuf};
 
+use veritar_core::path_text;
+
 use super::ArchivePath;
 
 /// Returns the absolute name of a path or URL, without `.`, `..` and a final slash. If it leads through a symbolic
@@ -29,5 +31,5 @@ fn simplified(path: &Path) -> String {
             simple.push(component);
         }
     }
-    simple.to_string_lossy().into_owned()
+    path_text(simple)
 }

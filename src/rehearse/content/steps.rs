@@ -6,6 +6,7 @@ use std::io;
 use std::path::{Path, PathBuf};
 
 use veritar_core::code::Severity;
+use veritar_core::path_text;
 use veritar_io::ArchivePath;
 use veritar_steps::{Command, Extraction, Reading, SQLITE_LOGS, Source as ExtractionSource, Step};
 use veritar_verify::{Archive, ExtractOptions, SeverityOverrides, VerifyOptions, verify};
@@ -162,7 +163,7 @@ impl Restorer<'_, '_> {
         reading: &Reading,
         work: &Workplace<'_>,
     ) -> Result<(), Failure> {
-        let is_named = |source: &str| names.iter().any(|name| name.to_string_lossy() == source);
+        let is_named = |source: &str| names.iter().any(|name| path_text(name) == source);
         let chain: Vec<_> = work.backups.iter().filter(|backup| is_named(&backup.outcome.source)).collect();
         let Some((full, increments)) = chain.split_first() else { return Ok(()) };
         let mut options = self.extract_options(reading);

@@ -21,7 +21,7 @@ const GUARD: &str = "SET @used = (SELECT MIN(name) FROM (
     WHERE name NOT IN ('information_schema', 'mysql', 'performance_schema', 'sys')
     AND HEX(LOWER(name)) IN (SELECT HEX(LOWER(CONVERT(schema_name USING utf8mb4))) FROM information_schema.schemata)
     AND ({}));
-SET @problem = CONCAT('the dump could overwrite the database ', @used, '; use a server without it');
+SET @problem = CONCAT('the dump could overwrite the database ', REPLACE(@used, ',', ' '), '; use a server without it');
 ";
 /// The invalid `sql_mode` prints the problem, up to its first comma. If the client was told to continue after errors,
 /// it then loses its connection.

@@ -3,7 +3,7 @@
 use std::io::{self, Write};
 
 use serde::Serialize;
-use veritar_core::{Charset, Entry, OtherTimes, escaped};
+use veritar_core::{Charset, Entry, OtherTimes, escaped_path_text};
 use veritar_verify::{HashAlgorithms, LegacyAlgorithms};
 
 /// The optional columns of a table.
@@ -151,7 +151,7 @@ pub struct ArchiveFile {
 impl ArchiveFile {
     /// Writes one line for each digest, in the format that `cksum --check` reads. Each line starts with `prefix`.
     pub(super) fn write_tagged(&self, out: &mut dyn Write, prefix: &str) -> io::Result<()> {
-        let name = escaped(self.source.as_bytes()).to_string();
+        let name = escaped_path_text(&self.source);
         self.digests
             .iter()
             .try_for_each(|(tag, digest)| writeln!(out, "{prefix}{} ({name}) = {digest}", tag.to_uppercase()))

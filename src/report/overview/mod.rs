@@ -9,7 +9,7 @@ use std::io::{self, Write};
 use jiff::Timestamp;
 use serde::{Deserialize, Serialize};
 use veritar_core::known::capture;
-use veritar_core::{Finding, code, escaped, escaped_message};
+use veritar_core::{Finding, code, escaped, escaped_message, escaped_path_text};
 use veritar_history::document::{Certificate, ExpiryDates, Overall, Tool, expiry_findings};
 use veritar_history::{BackupTime, ChainLink, Item, ItemKind, TimeSource};
 use veritar_rule::ARCHIVE_ONLY;
@@ -135,7 +135,7 @@ impl ShownArchive {
             secrets.list.iter().map(|member| escaped(&veritar_core::normalized(&member.path)).to_string()).collect();
         let has_seen_keys = verified.inventory.entries > 0 && !verified.packaging().is_directory();
         Self {
-            source: escaped(verified.source.as_bytes()).to_string(),
+            source: escaped_path_text(&verified.source),
             series: String::new(),
             verdict: verified.verdict.into(),
             verified: None,
@@ -182,7 +182,7 @@ impl ShownArchive {
     /// Reads the description that was stored for the archive `source` at the time `verified`.
     pub fn from_stored(stored: &[u8], source: &str, verified: Timestamp) -> Option<Self> {
         Some(Self {
-            source: escaped(source.as_bytes()).to_string(),
+            source: escaped_path_text(source),
             verified: Some(verified),
             ..serde_json::from_slice(stored).ok()?
         })

@@ -11,7 +11,9 @@ use std::io;
 
 use anstyle::Style;
 use veritar_core::code::{self, Severity};
-use veritar_core::{Container, Finding, LayerFormat, counted, escaped, escaped_message, escaped_short, human_bytes};
+use veritar_core::{
+    Container, Finding, LayerFormat, counted, escaped, escaped_message, escaped_path_text, escaped_short, human_bytes,
+};
 use veritar_rule::{ARCHIVE_ONLY, CoverageStatus};
 use veritar_verify::{Integrity, Outcome};
 
@@ -92,7 +94,7 @@ pub(crate) fn write_pass_line(out: &mut dyn TextWriter, outcome: &Outcome) -> io
     if !outcome.relaxed.is_empty() {
         results.push("checks relaxed".to_owned());
     }
-    let subject = format!("{} {}: ", styled_verdict(outcome.verdict.into()), escaped(outcome.source.as_bytes()));
+    let subject = format!("{} {}: ", styled_verdict(outcome.verdict.into()), escaped_path_text(&outcome.source));
     out.headline(&subject, &results.join(", "))
 }
 
@@ -122,7 +124,7 @@ fn warnings(outcome: &Outcome) -> Vec<&Finding> {
 
 fn write_verdict(out: &mut dyn TextWriter, outcome: &Outcome, result: &str) -> io::Result<()> {
     out.headline(
-        &format!("{} {}: ", styled_verdict(outcome.verdict.into()), escaped(outcome.source.as_bytes())),
+        &format!("{} {}: ", styled_verdict(outcome.verdict.into()), escaped_path_text(&outcome.source)),
         result,
     )
 }

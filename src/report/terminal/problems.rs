@@ -11,7 +11,7 @@
 use std::io;
 
 use veritar_core::code::{self, OnError, Severity};
-use veritar_core::{Finding, PlainCause, counted, escaped, escaped_message, escaped_short, to_u64};
+use veritar_core::{Finding, PlainCause, counted, escaped_message, escaped_path_text, escaped_short, to_u64};
 use veritar_rule::{RuleOrigin, VendorResult};
 use veritar_verify::{Outcome, Verdict};
 
@@ -61,7 +61,7 @@ pub fn write_problems(out: &mut dyn TextWriter, outcome: &Outcome) -> io::Result
 }
 
 fn subject(outcome: &Outcome) -> String {
-    format!("{} {}: ", styled_verdict(outcome.verdict.into()), escaped(outcome.source.as_bytes()))
+    format!("{} {}: ", styled_verdict(outcome.verdict.into()), escaped_path_text(&outcome.source))
 }
 
 /// The findings of an archive, divided by their roles.

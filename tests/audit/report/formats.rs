@@ -214,6 +214,8 @@ fn github_gets_annotations_and_a_summary() {
     let text = fs::read_to_string(path).unwrap();
     let commands: Vec<_> = text.lines().map(command).collect();
     let message = message(folder.path());
+    // The old form of a command is recognised anywhere in a line.
+    let message = message.replace("##[", r"##\x5b");
     let hostile = commands.iter().find(|(.., data)| data.contains(&message)).unwrap_or_else(|| panic!("{text}"));
     assert_eq!((&*hostile.0, &*hostile.1[1].1), ("warning", "entry/odd-name"));
     assert!(hostile.1[0].0 == "file" && hostile.1[0].1.starts_with("]]><b a=\"1\""), "{hostile:?}");

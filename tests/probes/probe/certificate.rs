@@ -223,7 +223,8 @@ fn validity_agrees_with_openssl() {
     assert_eq!(codes(&result), ["certificate/expired", "certificate/expires-soon"]);
     assert_eq!(result.faults()[0].severity, Some(Severity::Warning));
     let result = at(&bundle, until + 2 * day, &[]);
-    assert!(result.faults().iter().all(|fault| fault.severity.is_none()) && codes(&result).len() == 2);
+    let severities: Vec<_> = result.faults().iter().map(|fault| fault.severity).collect();
+    assert_eq!(severities, [Some(Severity::Warning), None], "the expiry of the last one is an error");
     let server = [&openssl.read("leaf.crt")[..], &pem].concat();
     let result = at(&server, until - 390 * day, &[]);
     assert_eq!(codes(&result), [""; 0]);

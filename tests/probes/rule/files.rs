@@ -829,13 +829,15 @@ fn swarm_without_its_certificate_fails() {
 }
 
 #[test]
-fn the_directory_of_a_worker_fails() {
+fn a_node_without_a_raft_log_fails() {
     let worker: Vec<Member> =
         swarm("swarm/").into_iter().filter(|member| !String::from_utf8_lossy(&member.path).contains("raft")).collect();
     let evaluation = auto(&worker);
     assert_eq!(selected_id(&evaluation), "swarm-worker");
     assert!(
-        errors_in(&evaluation).iter().any(|finding| finding.why.as_ref().is_some_and(|why| why.contains("worker")))
+        errors_in(&evaluation)
+            .iter()
+            .any(|finding| finding.why.as_ref().is_some_and(|why| why.contains("cannot restore the swarm")))
     );
 }
 

@@ -7,7 +7,7 @@ use std::str::FromStr;
 
 use jiff::SignedDuration;
 use veritar_core::code::{Code, Severity};
-use veritar_core::{DurationKind, parse_duration};
+use veritar_core::{DurationKind, parse_duration, path_text};
 use veritar_history::{FilePattern, MaxAge, SeriesTable, Weekdays};
 use veritar_io::{ObjectUrl, absolute_spellings};
 use veritar_rule::{Problems, Spanned, TableReader};
@@ -67,7 +67,7 @@ fn directory(text: &Spanned<String>, base: &Path, problems: &Problems) -> Option
             Ok(path) if text.value.contains('*') && !path.exists() => {
                 "`directory` takes no pattern; put the pattern into `files`".to_owned()
             }
-            Ok(path) => return absolute_spellings(&path.to_string_lossy()).into_iter().next(),
+            Ok(path) => return absolute_spellings(&path_text(path)).into_iter().next(),
             Err(reason) => reason,
         },
     };

@@ -9,7 +9,7 @@ use std::os::unix::ffi::OsStrExt as _;
 
 use clap::{Args as ClapArgs, ValueHint};
 use veritar_archive::SkipAllSink;
-use veritar_core::{Charset, ClusterStore, composed, escaped, escaped_message, normalized, unescaped};
+use veritar_core::{Charset, ClusterStore, LogFilter, composed, escaped, escaped_message, normalized, unescaped};
 use veritar_io::ArchivePath;
 use veritar_verify::{
     ArchiveReader, ExpectedMembers, ReadOptions, Reliance, SeverityOverrides, SimilarPaths, assess_members,
@@ -316,7 +316,10 @@ impl MemberName {
         } else {
             // A pipe cannot be searched first. The name counts as escaped only if `list` would print the decoded path
             // exactly as the user typed it.
-            is_literal = escaped(&decoded).to_string().as_bytes() != typed;
+            let (inside_line, mut at_line_start) = (escaped(&decoded).to_string(), Vec::new());
+            // Writing to memory cannot fail.
+            let _ = writeln!(LogFilter::new(&mut at_line_start), "{inside_line}");
+            is_literal = inside_line.as_bytes() != typed && at_line_start.strip_suffix(b"\n") != Some(typed);
         }
         if !is_literal {
             name.paths.push(comparable(&decoded));

@@ -1,5 +1,6 @@
 //! Builds and writes the report of `veritar extract --format json`.
 
+use veritar_core::path_text;
 use veritar_envelope::Undone;
 use veritar_history::document::{Inventory, Tool};
 use veritar_report::{ArchiveReport, archive_record};
@@ -23,7 +24,7 @@ pub(super) fn report(args: &ExtractArgs, finished: &Finished) -> ExtractionRepor
         tool: Tool::default(),
         status: finished.status(),
         source: args.archive.name(),
-        target: args.to.to_string_lossy().into_owned(),
+        target: path_text(&args.to),
         extracted: finished.extracted().map(inventory),
         error: finished.error.as_ref().map(|(_, message)| message.clone()),
         layers: records.iter().flat_map(|record| record.layers.clone()).collect(),

@@ -9,7 +9,7 @@ use std::io;
 
 use anstyle::AnsiColor;
 use veritar_core::code::{self, OnError, Severity};
-use veritar_core::{Area, Finding, counted, counted_as, escaped_message, escaped_path, human_bytes};
+use veritar_core::{Area, Finding, counted, counted_as, escaped_message, escaped_path, human_bytes, path_text};
 use veritar_envelope::Undone;
 use veritar_report::{ArchiveReport, TextWriter, checks_made, missing_checksums, write_problems, write_text};
 use veritar_verify::document::ExtractionStatus;
@@ -64,7 +64,7 @@ fn write_extracted(
         0 => {}
         warnings => headline = format!("{headline}; {}", counted(warnings, "warning")),
     }
-    let mut text = TextReport::new(colour, word, &args.to.to_string_lossy(), &headline);
+    let mut text = TextReport::new(colour, word, &path_text(&args.to), &headline);
     if let Some(repair) = &finished.repair {
         add_repair(&mut text, args, finished, repair);
     }

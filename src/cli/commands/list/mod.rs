@@ -17,7 +17,9 @@ use clap::{Args as ClapArgs, ValueEnum, ValueHint};
 use veritar_archive::WorkerPool;
 use veritar_audit::CatalogEntry;
 use veritar_core::code::{self, Severity};
-use veritar_core::{ArchiveCondition, Finding, FindingKind, Location, escaped, escaped_message, is_salvageable};
+use veritar_core::{
+    ArchiveCondition, Finding, FindingKind, Location, escaped, escaped_message, escaped_path_text, is_salvageable,
+};
 use veritar_io::ArchivePath;
 use veritar_report::{FileLocator, Listed, Lister, ListingColumns, ListingError, ListingFormat, ListingSelection};
 use veritar_rule::ExtractionCheck;
@@ -317,7 +319,7 @@ fn list_members(
     let source = columns.has_source.then(|| archive.name().to_owned());
     let mut is_header_written = columns.has_source;
 
-    let name = escaped(archive.name().as_bytes()).to_string();
+    let name = escaped_path_text(archive.name());
     let new_inner = || Box::new(InnerListing::new(&options, legacy, inspect::inner_secrets(secrets)));
     let inner = args.opens_inner_archives()?.then(new_inner);
     let (mut gaps, mut has_doubt) = (Vec::new(), false);

@@ -2,7 +2,7 @@
 
 use std::io::Write as _;
 
-use veritar_core::{ArchiveCondition, escaped};
+use veritar_core::{ArchiveCondition, escaped_path_text};
 use veritar_io::ArchivePath;
 use veritar_report::ListingSelection;
 use veritar_verify::FoundArchives;
@@ -49,7 +49,7 @@ pub(super) fn run(
             continue;
         }
         if args.format == ListFormat::Text {
-            writeln!(veritar_core::LogFilter::new(output::raw()), "{}:", escaped(path.name().as_bytes()))
+            writeln!(veritar_core::LogFilter::new(output::raw()), "{}:", escaped_path_text(&path.name()))
                 .map_err(|error| CliError::output(&error))?;
         }
         let files = ArchiveFiles::new(path, &[])?;

@@ -18,7 +18,7 @@ use veritar_audit::{
     is_alarming, read_rehearsals,
 };
 use veritar_core::known::rule_set;
-use veritar_core::{code, escaped, escaped_path, human_duration};
+use veritar_core::{code, escaped_path, escaped_path_text, human_duration};
 use veritar_history::document::Overall;
 use veritar_io::{ArchivePath, is_in_cold_storage};
 use veritar_rehearse::{
@@ -326,7 +326,7 @@ fn finish(
         let lowered = options::verify_options(&args.checks, &args.reading, None)?.lowered_codes();
         for rehearsal in &run.rehearsals {
             let alarms = rehearsal.findings.iter().filter(|finding| is_alarming(finding, &lowered));
-            report_findings(alarms, &format!("{}: ", escaped(rehearsal.source.as_bytes())));
+            report_findings(alarms, &format!("{}: ", escaped_path_text(&rehearsal.source)));
         }
     } else {
         let written = match args.format {

@@ -2,6 +2,7 @@
 
 use std::path::Path;
 
+use veritar_core::path_text;
 use veritar_envelope::Undone;
 use veritar_history::document::Tool;
 use veritar_verify::document::RepairReport;
@@ -33,7 +34,7 @@ pub(super) fn report(finished: &Finished<'_>) -> RepairReport {
     }
     let Ending::Written(written) = &finished.ending else { return report };
 
-    let name = |path: &Path| path.to_string_lossy().into_owned();
+    let name = |path: &Path| path_text(path);
     report.output = Some(name(&finished.args.to));
     report.errors = finding_records(&written.outcome.findings);
     report.method = Some(method(&written.change));

@@ -5,7 +5,7 @@ use std::io;
 use anstyle::AnsiColor;
 use veritar_core::{
     Area, Condition, Container, Finding, GivenDigest, LayerFormat, PrintedCommand, Rescue, SuffixRole, code, counted,
-    escaped_message, escaped_path, last_suffix_role, restored_directory,
+    escaped_message, escaped_path, last_suffix_role, path_text, restored_directory,
 };
 use veritar_envelope::Undone;
 use veritar_report::{TextWriter, rescue_command};
@@ -29,7 +29,7 @@ pub(super) fn write(out: &mut dyn TextWriter, finished: &Finished<'_>) -> io::Re
         RepairStatus::NotRepaired => (AnsiColor::Red, "NOT REPAIRED"),
     };
     let subject = match finished.ending {
-        Ending::Written(_) => finished.args.to.to_string_lossy().into_owned(),
+        Ending::Written(_) => path_text(&finished.args.to),
         _ => finished.args.archive.name(),
     };
 

@@ -24,7 +24,7 @@ use veritar_audit::{
     severity_options, write_audit_with, write_restore_losses, write_restore_step,
 };
 use veritar_core::code::Severity;
-use veritar_core::{PrintedCommand, escaped, escaped_message, escaped_path, shell_quoted};
+use veritar_core::{PrintedCommand, escaped, escaped_message, escaped_path, escaped_path_text, shell_quoted};
 use veritar_history::SeriesTables;
 use veritar_history::document::ArchiveRecord;
 use veritar_io::{ArchivePath, is_in_cold_storage};
@@ -269,7 +269,7 @@ fn new_plan(args: &RestoreArgs) -> Result<ControlFlow<Exit, Plan>, CliError> {
 fn confirm_flaws(archive: &ArchiveRecord, args: &RestoreArgs) -> Result<ControlFlow<Exit>, CliError> {
     let fails_on_warning = args.checks.fail_on == Some(FailOn::Warning) && archive.problems().next().is_some();
     let Some(codes) = flaws(archive).or(fails_on_warning.then(Vec::new)) else { return Ok(ControlFlow::Continue(())) };
-    let name = escaped(archive.file_name().as_bytes());
+    let name = escaped_path_text(archive.file_name());
     if args.yes {
         let remedy = match &codes[..] {
             [] => "remove --fail-on".to_owned(),
@@ -332,7 +332,7 @@ fn describe(out: &mut dyn TextWriter, set: &BackupSet, records: &[ArchiveRecord]
         let Some(record) = part.archive.and_then(|index| records.get(index)) else { continue };
         let taken =
             record.taken().map_or_else(String::new, |time| format!(", {}", time.strftime("%Y-%m-%d %H:%M UTC")));
-        writeln!(out, "  {:<12} {}{taken}", part.kind.title(), escaped(record.source.as_bytes()))?;
+        writeln!(out, "  {:<12} {}{taken}", part.kind.title(), escaped_path_text(&record.source))?;
     }
 
     write_restore_losses(out, &set.losses(records))?;

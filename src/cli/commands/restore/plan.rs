@@ -7,7 +7,7 @@ use std::path::{Path, PathBuf};
 use jiff::Timestamp;
 use serde::{Deserialize, Serialize};
 use veritar_audit::{ClusterRestore, RestoreStep, Step};
-use veritar_core::escaped_path;
+use veritar_core::{escaped_path, path_from_text};
 use veritar_history::{Schema, Stored, load};
 use veritar_io::{OnExisting, partial_file, publish_file, read_up_to, sync_name};
 
@@ -89,7 +89,8 @@ impl Plan {
         if let Some(verification) = steps.first_mut().filter(|step| step.is_read_only) {
             verification.done = Some(Timestamp::now());
         }
-        let archives = restore.archives().filter_map(|archive| VerifiedFile::at(Path::new(&archive.source))).collect();
+        let archives =
+            restore.archives().filter_map(|archive| VerifiedFile::at(&path_from_text(&archive.source))).collect();
         Self { schema: Schema, started: Timestamp::now(), archives, steps, handover }
     }
 

@@ -325,8 +325,9 @@ impl Object {
 
 /// A web server may announce ranges, and then send the whole file (RFC 9110, section 14.2).
 async fn sends_ranges(store: &dyn ObjectStore, path: &Path) -> bool {
-    let first_byte = GetOptions { range: Some(GetRange::Bounded(0..1)), ..GetOptions::default() };
-    !matches!(store.get_opts(path, first_byte).await, Err(Error::NotSupported { .. }))
+    // BusyBox takes a range that ends with the first byte for one without an end.
+    let first_bytes = GetOptions { range: Some(GetRange::Bounded(0..2)), ..GetOptions::default() };
+    !matches!(store.get_opts(path, first_bytes).await, Err(Error::NotSupported { .. }))
 }
 
 /// Whether another kind of request for the same object may succeed. None can if the object is missing or the server
