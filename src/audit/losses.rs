@@ -4,7 +4,7 @@ use std::collections::BTreeSet;
 
 use jiff::Timestamp;
 use veritar_core::code::Severity;
-use veritar_core::{Finding, escaped, to_u64};
+use veritar_core::{Finding, escaped_path_text, to_u64};
 use veritar_history::document::ArchiveRecord;
 use veritar_history::{AcceptedLoss, Baseline, Census, ItemChoices, Loss, Sighting};
 
@@ -184,7 +184,7 @@ pub(crate) fn findings(losses: &[Loss], newest: &str, series: &str, records: &[A
     {
         last.message += &format!("; {} more items were lost", losses.len() - MAX_NAMED);
         let all = AcceptedLoss::exact(ALL_LOSSES, losses[MAX_NAMED].began(), series).option();
-        let last_with = escaped(losses[MAX_NAMED].last.archive.as_bytes());
+        let last_with = escaped_path_text(&losses[MAX_NAMED].last.archive);
         last.fix = Some(format!(
             "{} The JSON report lists all items, and `{all}` accepts those last seen in {last_with}.",
             last.fix()
@@ -200,7 +200,7 @@ fn advice_without_last_copy(loss: &Loss, records: &[ArchiveRecord]) -> Option<St
         return Some(format!("Add `--time {time}` to duplicity's restore command to get the last backup that has it."));
     }
     if let Some(earlier) = &loss.earlier_copy {
-        let earlier = escaped(earlier.as_bytes());
+        let earlier = escaped_path_text(earlier);
         return Some(format!(
             "That archive does not pass or is no longer here. Keep {earlier}, which has an earlier copy."
         ));

@@ -5,7 +5,7 @@
 use std::collections::BTreeSet;
 use std::io;
 
-use veritar_core::{FindingKind, escaped, escaped_message, escaped_path_text};
+use veritar_core::{FindingKind, escaped_message, escaped_path_text};
 use veritar_history::cluster::{AuditedArchive as _, PartKind};
 use veritar_history::document::ArchiveRecord;
 use veritar_report::{GREEN, RED, TextWriter};
@@ -41,7 +41,7 @@ impl ArchiveCells {
         }
 
         let version = record.version().map(|version| format!(", version {}", escaped_message(version)));
-        Self { time, path: escaped(path.as_bytes()).to_string(), version: version.unwrap_or_default() }
+        Self { time, path: escaped_path_text(path), version: version.unwrap_or_default() }
     }
 }
 

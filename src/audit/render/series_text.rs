@@ -5,7 +5,9 @@ use std::collections::BTreeSet;
 use std::io;
 
 use veritar_core::code::Severity;
-use veritar_core::{Area, FindingKind, counted, escaped, escaped_message, human_bytes, parent_path_str, shell_quoted};
+use veritar_core::{
+    Area, FindingKind, counted, escaped_message, escaped_path_text, human_bytes, parent_path_str, shell_quoted,
+};
 use veritar_history::document::{ArchiveRecord, Overall};
 use veritar_report::{GREEN, RED, TextWriter, YELLOW, explain_finding, write_message};
 use veritar_steps::DatabaseNames;
@@ -71,7 +73,7 @@ pub(crate) fn write_series(
 
     write_uncounted(out, audit.series.uncounted(), options)?;
     for (name, reason) in &audit.series.left_out {
-        out.headline(&format!("  ignored series {}: ", escaped(name.as_bytes())), reason)?;
+        out.headline(&format!("  ignored series {}: ", escaped_path_text(name)), reason)?;
     }
     if options.has_audit_hints {
         write_other_files(out, &audit.series.other_files, options)?;
@@ -85,7 +87,7 @@ fn write_status(out: &mut dyn TextWriter, series: &Series, audit: &Audit, record
     // On a terminal, the last line of the report gives the verdict on an only series.
     let is_alone = audit.sets.is_empty() && audit.series.listed.len() == 1 && out.is_short();
     let verdict = if is_alone { String::new() } else { format!("{} ", styled(series.verdict)) };
-    out.headline(&format!("{verdict}series {}: ", escaped(series.name.as_bytes())), &describe_history(series))?;
+    out.headline(&format!("{verdict}series {}: ", escaped_path_text(&series.name)), &describe_history(series))?;
 
     let database_of = |backup: &Backup| records.get(backup.record?)?.receipt.as_ref()?.job.as_ref()?.database.as_ref();
     // A series with increments is not divided into its jobs.
@@ -144,7 +146,7 @@ fn write_backup(out: &mut dyn TextWriter, label: &str, backup: &Backup) -> io::R
         condition @ Condition::Failed(_) => (RED, condition.as_str()),
         condition @ Condition::Unchecked(_) => (YELLOW, condition.as_str()),
     };
-    let path = escaped(backup.path.as_bytes()).to_string();
+    let path = escaped_path_text(&backup.path);
     let label = format!("  {label:<10} ");
     let facts = format!(", {}, {}", backup.time_text(), human_bytes(backup.bytes));
 
@@ -186,7 +188,7 @@ fn write_steps(
     if steps.is_empty() {
         return Ok(());
     }
-    let subject = format!("How to restore {} ", escaped(series.name.as_bytes()));
+    let subject = format!("How to restore {} ", escaped_path_text(&series.name));
     out.headline(&subject, "(in bash; stop if a step fails):")?;
     for (step, number) in steps.into_iter().zip(1..) {
         write_restore_step(out, number, &step.into())?;
@@ -201,10 +203,10 @@ fn write_uncounted(out: &mut dyn TextWriter, listed: &[Series], options: AuditTe
         let error = series.findings().find(|finding| finding.severity == Severity::Error);
         let detail = match (error, series.newest()) {
             (Some(error), _) => format!("; {}", escaped_message(&error.message)),
-            (None, Some(newest)) => format!("; the newest archive is {}", escaped(newest.path.as_bytes())),
+            (None, Some(newest)) => format!("; the newest archive is {}", escaped_path_text(&newest.path)),
             (None, None) => String::new(),
         };
-        let subject = format!("  other series {}: ", escaped(series.name.as_bytes()));
+        let subject = format!("  other series {}: ", escaped_path_text(&series.name));
         out.headline(&subject, &format!("{}{detail}", word(series.verdict)))?;
     }
     let more = listed.len().saturating_sub(shown);
@@ -220,7 +222,7 @@ fn write_uncounted(out: &mut dyn TextWriter, listed: &[Series], options: AuditTe
 fn write_other_files(out: &mut dyn TextWriter, files: &[String], options: AuditTextOptions) -> io::Result<()> {
     if options.is_verbose {
         for file in files {
-            writeln!(out, "  ignored file {}: it does not look like a backup", escaped(file.as_bytes()))?;
+            writeln!(out, "  ignored file {}: it does not look like a backup", escaped_path_text(file))?;
         }
     }
     let advice = if options.is_verbose { "" } else { "; --verbose gives the names" };
@@ -236,7 +238,7 @@ fn write_hints(out: &mut dyn TextWriter, audit: &Audit, options: AuditTextOption
     for name in audit.series.guessed_clusters.iter().take(MAX_UNCOUNTED) {
         let text = format!(
             "Only its name suggests that {} belongs to a cluster. If it does not, add `--not-cluster {}`.",
-            escaped(name.as_bytes()),
+            escaped_path_text(name),
             shell_quoted(name)
         );
         out.prose("", &text)?;
@@ -247,7 +249,7 @@ fn write_hints(out: &mut dyn TextWriter, audit: &Audit, options: AuditTextOption
         let has_no_limit = |series: &&Series| series.table.as_ref().is_none_or(|table| table.max_age.is_none());
         let ready = || counted.iter().filter(|series| series.verdict == Readiness::Ready).filter(has_no_limit);
         for series in ready().filter(|series| series.age_limit.is_none()).take(MAX_UNCOUNTED) {
-            let name = escaped(series.name.as_bytes());
+            let name = escaped_path_text(&series.name);
             out.prose("", &format!("The age of {name} was not checked, because it has no schedule yet."))?;
         }
         if ready().next().is_some() {

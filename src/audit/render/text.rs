@@ -116,7 +116,7 @@ pub fn write_audit_with(
             out.headline("", &format!("{} 1 cluster{age}{}", styled(audit.verdict), problems(audit)))
         }
         [] if is_short && let Some((name, cause)) = only_failed_series(audit) => {
-            out.headline(&format!("{} {}: ", styled(audit.verdict), escaped(name.as_bytes())), &escaped_message(cause))
+            out.headline(&format!("{} {}: ", styled(audit.verdict), escaped_path_text(name)), &escaped_message(cause))
         }
         _ => out.headline("", &total),
     }

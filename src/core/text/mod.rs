@@ -58,9 +58,11 @@ pub fn escaped_message(text: &str) -> String {
     shown
 }
 
-/// Escapes a name, and truncates it if it is too long for a message.
+/// Escapes a name or the result of [`path_text`], and truncates it if it is too long for a message.
 pub fn escaped_short(bytes: &[u8]) -> String {
     const MAX_BYTES: usize = 512;
+    let path = str::from_utf8(bytes).ok().map(path_from_text);
+    let bytes = path.as_ref().map_or(bytes, |path| path.as_os_str().as_encoded_bytes());
     match bytes.get(..MAX_BYTES) {
         Some(start) if bytes.len() > MAX_BYTES => format!("{}… ({} bytes)", escaped(start), bytes.len()),
         _ => escaped(bytes).to_string(),

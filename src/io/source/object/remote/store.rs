@@ -319,14 +319,16 @@ impl Object {
         if self.meta.size == 0 || !self.has_ranges || self.content.is_some() {
             return Ok(());
         }
-        wait(async { self.get(0..1).await.map(drop) })
+        wait(async { self.get(0..FIRST_BYTES.end.min(self.meta.size)).await.map(drop) })
     }
 }
 
+/// The range that is requested as a test. If it had only one byte, `busybox httpd` would send the whole file.
+const FIRST_BYTES: Range<u64> = 0..2;
+
 /// A web server may announce ranges, and then send the whole file (RFC 9110, section 14.2).
 async fn sends_ranges(store: &dyn ObjectStore, path: &Path) -> bool {
-    // BusyBox takes a range that ends with the first byte for one without an end.
-    let first_bytes = GetOptions { range: Some(GetRange::Bounded(0..2)), ..GetOptions::default() };
+    let first_bytes = GetOptions { range: Some(GetRange::Bounded(FIRST_BYTES)), ..GetOptions::default() };
     !matches!(store.get_opts(path, first_bytes).await, Err(Error::NotSupported { .. }))
 }
 
