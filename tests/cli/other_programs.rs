@@ -9,6 +9,7 @@ use veritar_testkit::bbolt;
 
 /// Serves the current directory at `$URL`. `/ranges/` announces ranges, but like the rest, it ignores them.
 const WEB_SERVER: &str = r#"
+    rm -f port
     python3 -u -c 'import http.server as web
 class Files(web.SimpleHTTPRequestHandler):
     def end_headers(self):
