@@ -70,7 +70,8 @@ fn a_swarm_is_restored_and_compared() {
     let version = version.split([' ', ',', '+', '~', '-']).nth(2).unwrap();
     let renamed = rehearsals.path(&format!("swarm-{version}-manager1-1631549510+0200.tar"));
     std::fs::rename(&archive, &renamed).unwrap();
-    let engines = ["/nonexistent/dockerd", other.to_str().unwrap(), "/usr/sbin/dockerd"];
+    let writer = text(&tool("sh").args(["-c", "command -v dockerd"]).output().unwrap());
+    let engines = ["/nonexistent/dockerd", other.to_str().unwrap(), writer.trim()];
     let output = rehearsals.run(&renamed, &engines.map(|engine| ["--dockerd", engine]).concat());
     assert!(output.status.code() == Some(0) && !text(&output).contains("other-version"), "{}", text(&output));
 }
