@@ -135,7 +135,10 @@ impl Server {
             .unwrap();
         let mut server = Self { child, folder: folder.to_owned(), endpoint: client };
         let started = Instant::now();
-        while !server.call(&["endpoint", "health"], b"").status.success() {
+        // Since version 3.5, a server with an alarm is not healthy.
+        while !server.call(&["endpoint", "health"], b"").status.success()
+            && server.call(&["alarm", "list"], b"").stdout.is_empty()
+        {
             if server.child.try_wait().unwrap().is_some() || started.elapsed() > Duration::from_secs(60) {
                 return None;
             }

@@ -233,12 +233,16 @@ fn folders_of_a_running_etcd_fail() {
     assert_eq!(code, Some(0), "{text}");
     let (code, text) = verdict("running");
     assert!(code == Some(1) && text.contains("etcd will ignore new changes"), "{text}");
-    // etcd reads the first keys, and accepts no more.
+    // etcd 3.4 reads the first keys, and accepts no more. Later versions do not begin to serve.
     fs::rename(folder.path().join("running"), folder.path().join("data-of-copy")).unwrap();
     fs::create_dir(folder.path().join("restored")).unwrap();
     fs::rename(folder.path().join("data-of-copy"), folder.path().join("restored/data")).unwrap();
-    let server = Server::start_with(&folder.path().join("restored"), &["--force-new-cluster"]);
-    assert!(!server.call(&["--command-timeout", "2s", "put", "/new", "value"], b"").status.success());
+    let accepts_changes = |data: &str| {
+        let server = Server::try_start(&folder.path().join(data), &["--force-new-cluster"]);
+        server.is_some_and(|it| it.call(&["--command-timeout", "2s", "put", "/new", "value"], b"").status.success())
+    };
+    assert!(!accepts_changes("restored"));
+    assert!(accepts_changes("."), "the directory of the stopped server");
 }
 
 /// An etcd that is full refuses writes, also after its snapshot was restored.
