@@ -17,6 +17,10 @@ pub(crate) fn same_work(row: &Row, peer: &Job<'_>, store: &Store) -> Result<(), 
     if let Work::BackUp(sealed) = row.work {
         return same_backup(row, peer, sealed, store);
     }
+    if let Work::Use(command) = row.work {
+        let [ours, theirs] = command.results(store)?;
+        return same(&[ours], &[theirs]);
+    }
     if row.work == Work::BackUpFiles {
         row.veritar(store).output()?;
         let ours = Job::new(store).pipe(&["sh", "-c", &format!("tar -tf {TARGET}/*.zst")]).output()?;
@@ -49,7 +53,7 @@ pub(crate) fn same_work(row: &Row, peer: &Job<'_>, store: &Store) -> Result<(), 
         }
         Work::TestZip => report.has(theirs.lines().filter(|line| line.trim_start().starts_with("testing:")).count())?,
         Work::CheckFile => same(&[report.file.as_deref()], &[theirs.split(' ').next()])?,
-        Work::BackUp(_) | Work::BackUpFiles | Work::Extract => {}
+        Work::BackUp(_) | Work::BackUpFiles | Work::Extract | Work::Use(_) => {}
     }
     if row.input.is_large() && row.input != Input::Large {
         store.make(Input::Large)?;

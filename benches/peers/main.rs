@@ -8,6 +8,7 @@
 #[path = "../data/archive.rs"]
 mod archive;
 mod check;
+mod commands;
 mod dumps;
 mod framing;
 mod rows;
@@ -26,7 +27,7 @@ mod wrap;
 use std::error::Error;
 use std::process::ExitCode;
 
-use rows::{ROWS, Row};
+use rows::{ROWS, Row, Work};
 use run::Job;
 use store::{FULL, Store, TINY};
 use table::{Comparison, Table, Times};
@@ -103,7 +104,7 @@ fn run_all(options: &Options) -> Result<bool, Box<dyn Error>> {
         eprintln!("the archives are kept in {}, up to 13 GB for all rows", store.folder.display());
         // All archives are written before the first measurement, because writing slows down reading.
         for (row, _) in &ready {
-            store.make(row.input)?;
+            row.make_inputs(&store)?;
         }
         table.head(options.runs);
     }
@@ -131,6 +132,9 @@ fn installed_peers<'a>(row: &Row, store: &'a Store, options: &Options) -> Vec<Jo
     peers.retain(|peer| {
         let mut missing: Vec<&str> = peer.missing_programs().collect();
         missing.extend(row.input.program().filter(|name| !wrap::is_installed(name) && !missing.contains(name)));
+        if let Work::Use(command) = row.work {
+            missing.extend(command.programs.iter().filter(|name| !wrap::is_installed(name)));
+        }
         if !missing.is_empty() {
             eprintln!("{}: skipped `{peer}`: not installed: {}", row.name, missing.join(", "));
         }
@@ -141,7 +145,7 @@ fn installed_peers<'a>(row: &Row, store: &'a Store, options: &Options) -> Vec<Jo
 
 /// Checks that the programs of a row do the same work, then measures them in turns.
 fn measure(row: &Row, peers: &[Job<'_>], store: &Store, options: &Options, table: Table) -> Result<(), Box<dyn Error>> {
-    store.make(row.input)?;
+    row.make_inputs(store)?;
     if options.other_build.is_none() {
         for peer in peers {
             check::same_work(row, peer, store)?;

@@ -1,5 +1,8 @@
 //! The rows of the table: an archive, a command of veritar, and other programs for the same work.
 
+use std::error::Error;
+
+use crate::commands::{self, Use};
 use crate::dumps::Dump;
 use crate::run::Job;
 use crate::store::{Input, Store};
@@ -42,6 +45,8 @@ pub(crate) enum Work {
     BackUp(Sealed),
     /// Extracts all members, and syncs them to disk. veritar also checks the layers and the content of the members.
     Extract,
+    /// Runs another command.
+    Use(&'static Use),
 }
 
 /// How a new archive is written.
@@ -124,6 +129,14 @@ pub(crate) const ROWS: &[Row] = &[
     row("extract-many", Input::Many, Work::Extract),
     row("extract-gz", Input::Gzip, Work::Extract),
     row("extract-gpg", Input::Gpg, Work::Extract),
+    row("cat-zip", Input::Files(Tree::System), Work::Use(&commands::CAT_ZIP)),
+    row("cat-name", Input::Files(Tree::System), Work::Use(&commands::CAT_NAME)),
+    row("cat-large", Input::Sql(Dump::Copy), Work::Use(&commands::CAT_LARGE)),
+    row("week", Input::Files(Tree::System), Work::Use(&commands::VERIFY_WEEK)),
+    row("bzip2", Input::Files(Tree::System), Work::Use(&commands::VERIFY_BZIP2)),
+    row("backup-gzip", Input::SystemTree, Work::Use(&commands::BACKUP_GZIP)),
+    row("status", Input::Files(Tree::System), Work::Use(&commands::STATUS)),
+    row("objects", Input::Registry, Work::Use(&commands::OBJECTS)),
 ];
 
 /// The folder for new backups.
@@ -136,9 +149,16 @@ pub(crate) const EXTRACTED: &str = "extracted";
 pub(crate) const MEMBERS_ALONE: &[&str] = &["--archive-hash", "none"];
 
 impl Row {
+    /// Generates the files that the row reads, unless they exist.
+    pub(crate) fn make_inputs(&self, store: &Store) -> Result<(), Box<dyn Error>> {
+        store.make(self.input)?;
+        if let Work::Use(command) = self.work { command.make_inputs(store) } else { Ok(()) }
+    }
+
     /// The veritar command of this row.
     pub(crate) fn veritar<'a>(&self, store: &'a Store) -> Job<'a> {
         let work: &[&str] = match self.work {
+            Work::Use(command) => return command.veritar(store),
             Work::Names => &["list", "--format", "names"],
             Work::UsualCheck(report) => &["verify", "--allow-unknown", report],
             Work::BackUpFiles => {
@@ -163,6 +183,7 @@ impl Row {
         let from = if self.input.is_encrypted() { "@-".to_owned() } else { format!("@{file}") };
         let mtree = |from| vec!["bsdtar", "-cf", "-", "--format=mtree", "--options=mtree:sha256", from];
         let lines: Vec<Vec<&str>> = match self.work {
+            Work::Use(command) => return vec![command.peer(store)],
             Work::BackUp(sealed) => return vec![pack(store, sealed)],
             Work::UsualCheck(_) => return usual_checks(store, self.input),
             Work::BackUpFiles => {

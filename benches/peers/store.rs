@@ -29,6 +29,7 @@ pub(crate) struct Scale {
     database_bytes: usize,
     dump_rows: u64,
     tags: usize,
+    nights: u32,
     usr: &'static [&'static str],
     /// See [`Gpg`].
     octets: u32,
@@ -43,6 +44,7 @@ pub(crate) const FULL: Scale = Scale {
     database_bytes: 6 << 20,
     dump_rows: 3_000_000,
     tags: 20_000,
+    nights: 365,
     usr: &["share", "include"],
     octets: MAX_OCTETS,
     digests: [
@@ -58,6 +60,7 @@ pub(crate) const TINY: Scale = Scale {
     database_bytes: 100 << 10,
     dump_rows: 1_000,
     tags: 30,
+    nights: 3,
     usr: &["include/stdio.h"],
     octets: 1 << 20,
     digests: [
@@ -210,6 +213,11 @@ impl Store {
             std::fs::remove_dir_all(&self.folder)?;
         }
         Ok(())
+    }
+
+    /// Returns the number of backups in a long series.
+    pub(crate) fn nights(&self) -> u32 {
+        self.scale.nights
     }
 
     fn file_count(&self, tree: Tree) -> u64 {

@@ -59,7 +59,7 @@ fn read(format: Format, source: Box<dyn Source>, threads: usize) -> Option<(Vec<
     let layer = match format {
         Format::Zstd => open_zstd(raw, Depth::default(), &limits),
         Format::Xz => open_xz(raw, Depth::default(), &limits, threads),
-        Format::Bzip2 => open_bzip2(raw, Depth::default(), &limits),
+        Format::Bzip2 => open_bzip2(raw, Depth::default(), &limits, threads),
         Format::Lzip => open_lzip(raw, Depth::default(), &limits),
         Format::Lz4 => open_lz4(raw, Depth::default(), &limits),
         Format::Compress => open_compress(raw, Depth::default(), &limits),

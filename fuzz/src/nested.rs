@@ -1,6 +1,8 @@
 //! The `archive` probe, which reads inner archives.
 
-use veritar_probe::{Probe, ProbeInput, ProbeResult, ProbeSettings, find_probe};
+use veritar_core::KnownSecrets;
+use veritar_probe::{ProbeResult, ProbeSettings, ProbeSpec, find_probe};
+use veritar_verify::{MemberProbes, ReadOptions};
 
 use crate::limits;
 use crate::pieces::slices;
@@ -12,31 +14,26 @@ pub(crate) fn probe_nested(data: &[u8]) {
         ("entries".to_owned(), vec!["3".to_owned()]),
         ("required".to_owned(), vec!["a".to_owned(), "./b/c".to_owned()]),
     ]);
-    let whole = run_probe(start(data, &settings), data.chunks(data.len().max(1)).collect());
+    let run = |pieces: Vec<&[u8]>| run_probe(data.len(), &settings, pieces);
+    let whole = run(data.chunks(data.len().max(1)).collect()).expect("the content is complete");
     for pieces in slices(data) {
-        let result = run_probe(start(data, &settings), pieces);
+        let result = run(pieces).expect("the content is complete");
         assert_eq!(whole.faults(), result.faults());
         assert_eq!(whole.facts(), result.facts());
     }
-    let mut probe = start(data, &settings);
-    probe.update(&data[..data.len() / 2]);
+    run(vec![&data[..data.len() / 2]]);
 }
 
-fn start(data: &[u8], settings: &ProbeSettings) -> Box<dyn Probe> {
-    let limits = limits();
+/// Returns a result if the pieces have `size` bytes.
+fn run_probe(size: usize, settings: &ProbeSettings, pieces: Vec<&[u8]>) -> Option<ProbeResult> {
+    let (mut options, mut secrets) = (ReadOptions::default(), KnownSecrets::default());
+    options.limits = limits();
     let kind = find_probe("archive").expect("the probe exists");
-    (kind.start)(&ProbeInput {
-        path: b"inside.tar.gz",
-        size: data.len() as u64,
-        settings,
-        limits: &limits,
-        restore_time: None,
-    })
-}
-
-fn run_probe(mut probe: Box<dyn Probe>, pieces: Vec<&[u8]>) -> ProbeResult {
-    for piece in pieces {
-        probe.update(piece);
+    let spec = ProbeSpec { kind, settings: settings.clone(), max_severity: None };
+    let mut probes = MemberProbes::new(&options, &mut secrets);
+    probes.begin(b"inside.tar.gz", size as u64, &[spec.into()]);
+    for piece in &pieces {
+        probes.data(piece);
     }
-    probe.finish()
+    probes.end(pieces.iter().map(|piece| piece.len()).sum::<usize>() == size).pop()
 }

@@ -811,7 +811,11 @@ codes! {
         "sizes or offsets are stored modulo 4 GiB",
         "The program that wrote the file did not use zip64. The checksums confirm the content, but many programs cannot extract it.",
         "Extract the file with `veritar extract`.";
-    ZIP_UNSUPPORTED = "zip/unsupported", Unchecked, Error, Inconclusive,
+    ZIP_NOT_DECODED = "zip/not-decoded", Advice, Info, Fail,
+        "only the selected members of a zip archive were checked",
+        "Each member has its own checksum, so `cat` and `extract` do not decode the others. They still compare all headers with the central directory.",
+        "To check all members, run `veritar verify`.";
+ZIP_UNSUPPORTED = "zip/unsupported", Unchecked, Error, Inconclusive,
         "a zip member is encrypted, or uses an unsupported method",
         "The content of this member was not checked. veritar reads the methods stored, shrink, implode, deflate, Deflate64, bzip2, zstd and xz.",
         "For an encrypted member, give its password with `--passphrase-file`. Otherwise, extract the file with `7zz x`, and verify the resulting directory.";

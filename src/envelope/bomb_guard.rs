@@ -55,6 +55,13 @@ impl BombGuard {
             && (self.max_output_bytes == 0 || self.total_output.saturating_add(output_bytes) <= self.max_output_bytes)
     }
 
+    /// Whether the unfinished chunk and another `output_bytes` are well within the limits, even without further input.
+    pub(crate) fn has_room_for(&self, output_bytes: u64) -> bool {
+        let bytes = output_bytes.saturating_add(to_u64(CHUNK_BYTES));
+        (self.max_ratio == 0 || self.allowance >= bytes.saturating_add(self.max_allowance / 2))
+            && (self.max_output_bytes == 0 || self.total_output.saturating_add(bytes) <= self.max_output_bytes)
+    }
+
     /// Records that `input` bytes were decoded to `output`, and checks the limits.
     ///
     /// # Errors

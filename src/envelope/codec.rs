@@ -13,6 +13,7 @@ use bytes::Bytes;
 use veritar_core::code::{self, Code, Severity};
 use veritar_core::{
     CappedFindings, Depth, Finding, Limits, Location, escaped, is_record_padding, is_usual_record_padding, to_u64,
+    to_usize,
 };
 use veritar_io::{BufferPool, BufferedSource, CHUNK_BYTES, ChunkStream, PooledBuffer, Source, leading_zeros};
 
@@ -42,6 +43,13 @@ const INITRAMFS_MAGIC: &[u8] = b"07070";
 /// All decompressors share their buffers. An archive can have thousands of small compressed members, and allocating a
 /// buffer takes longer than decoding one of them.
 static OUTPUT_BUFFERS: LazyLock<BufferPool> = LazyLock::new(|| BufferPool::new(CHUNK_BYTES));
+
+/// Returns what [`DecoderContext::window`] returns at this `offset` of `input`.
+pub(crate) fn window_at(input: &[u8], offset: u64) -> &[u8] {
+    let start = to_usize(offset);
+    let end = start.saturating_add(1).next_multiple_of(WINDOW_BYTES);
+    input.get(start..end.min(input.len())).unwrap_or_default()
+}
 
 /// One compressed format.
 pub(crate) trait Codec: Send {
@@ -210,6 +218,11 @@ impl DecoderContext {
         self.bomb_guard.is_far_from_limits(output_bytes)
     }
 
+    /// See [`BombGuard::has_room_for`].
+    pub(crate) fn has_room_for(&self, output_bytes: u64) -> bool {
+        self.bomb_guard.has_room_for(output_bytes)
+    }
+
     /// Returns all input that is currently buffered. Only decoders that never read past their own data may use this.
     pub(crate) fn buffered(&mut self) -> io::Result<&[u8]> {
         self.inner.peek(1)
@@ -232,6 +245,11 @@ impl DecoderContext {
     /// Does the same as [`Self::skip`] for a 64-bit length.
     pub(crate) fn skip_u64(&mut self, length: u64) -> io::Result<bool> {
         Ok(self.inner.skip(length)? == length)
+    }
+
+    /// Skips the input before `offset`, unless it has been consumed already.
+    pub(crate) fn skip_to(&mut self, offset: u64) -> io::Result<()> {
+        self.inner.skip(offset.saturating_sub(self.position())).map(drop)
     }
 
     /// Reports and skips this format's [`failure_mark`] if it comes next. Returns whether it did.

@@ -148,7 +148,7 @@ pub fn open_layer(
         Format::Gzip => OpenedLayer::Readable(gzip::open_gzip(layer, depth, limits)),
         Format::Zstd => OpenedLayer::Readable(zstd::open_zstd(layer, depth, limits)),
         Format::Xz => OpenedLayer::Readable(xz::open_xz(layer, depth, limits, threads)),
-        Format::Bzip2 => OpenedLayer::Readable(bzip2::open_bzip2(layer, depth, limits)),
+        Format::Bzip2 => OpenedLayer::Readable(bzip2::open_bzip2(layer, depth, limits, threads)),
         Format::Lzip => OpenedLayer::Readable(lzip::open_lzip(layer, depth, limits)),
         Format::Lz4 => OpenedLayer::Readable(lz4::open_lz4(layer, depth, limits)),
         Format::Compress => OpenedLayer::Readable(compress::open_compress(layer, depth, limits)),

@@ -62,11 +62,11 @@ pub use checksums::{ChecksumAlgorithms, ChecksumHasher};
 pub use cleared::cleared_on_drop;
 #[cfg(feature = "http")]
 pub use http::tls::tls_provider;
-pub use mounts::{MOUNT_TABLE, Mount, decode_mount_path};
+pub use mounts::{MOUNT_TABLE, Mount, decode_mount_path, is_on_spinning_disk};
 pub use parallel::{map_in_parallel, run_in_parallel};
 pub use path::{
-    ArchivePath, Child, StoredObject, absolute_spellings, file_version, hash_file_times, hash_file_times_if_exists,
-    read_up_to,
+    ArchivePath, Child, StoredObject, absolute_spellings, file_version, hash_absent_file, hash_file_times,
+    hash_file_times_if_exists, read_up_to, remember_directories, resolved_directory,
 };
 pub use sha1::Sha1;
 pub use sha256::{LaneGain, Sha256};

@@ -1,9 +1,10 @@
-//! Reads the table of the mounts that this process sees. Its format is described in `proc_pid_mountinfo(5)`.
+//! Describes the mounts that this process sees, and their disks. The format of the table is described in
+//! `proc_pid_mountinfo(5)`.
 
 use std::ffi::OsString;
 use std::io;
 use std::os::unix::ffi::OsStringExt as _;
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 
 /// The file that has the table.
 pub const MOUNT_TABLE: &str = "/proc/self/mountinfo";
@@ -75,4 +76,37 @@ pub fn decode_mount_path(mut field: &[u8]) -> PathBuf {
         }
     }
     OsString::from_vec(bytes).into()
+}
+
+/// Whether `file` is known to be on a disk that slows down if it alternates between files. Only Linux says so.
+pub fn is_on_spinning_disk(file: &Path) -> bool {
+    let Ok(metadata) = std::fs::metadata(file) else { return false };
+    let (major, minor) = crate::platform::split_device(std::os::unix::fs::MetadataExt::dev(&metadata));
+    std::fs::canonicalize(format!("/sys/dev/block/{major}:{minor}")).is_ok_and(|device| is_spinning(&device))
+}
+
+/// Reads the directory of a disk or a partition in sysfs.
+fn is_spinning(device: &Path) -> bool {
+    // The driver of virtual disks calls them all rotational.
+    let is_virtio = device.iter().any(|name| name.as_encoded_bytes().starts_with(b"virtio"));
+    let flag = device.ancestors().take(2).find_map(|disk| std::fs::read(disk.join("queue/rotational")).ok());
+    !is_virtio && flag.is_some_and(|flag| flag.starts_with(b"1"))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_partition_spins_if_its_disk_does() {
+        let sysfs = tempfile::tempdir().unwrap();
+        for (disk, flag, expected) in
+            [("ata1/sda", "1\n", true), ("nvme/n1", "0\n", false), ("virtio2/vda", "1\n", false)]
+        {
+            let disk = sysfs.path().join(disk);
+            std::fs::create_dir_all(disk.join("queue")).unwrap();
+            std::fs::write(disk.join("queue/rotational"), flag).unwrap();
+            assert_eq!([is_spinning(&disk), is_spinning(&disk.join("part1"))], [expected; 2]);
+        }
+    }
 }

@@ -10,12 +10,10 @@ use std::ops::Range;
 use std::os::unix::fs::FileExt as _;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
+use aws_lc_rs::cipher::{AES_256, AES_256_KEY_LEN, EncryptingKey, EncryptionContext, UnboundCipherKey};
 use tracing::debug;
 use veritar_core::{to_u64, to_usize};
 use zeroize::Zeroizing;
-
-/// Less data than this needs no file.
-const MAX_MEMORY_BYTES: usize = 16 << 20;
 
 /// Once there is a file, data is written in pieces of this size.
 const WRITE_BYTES: usize = 256 << 10;
@@ -43,13 +41,23 @@ struct Content {
 }
 
 impl Spool {
+    /// Less data than this needs no file.
+    pub const MAX_MEMORY_BYTES: usize = 16 << 20;
+
+    /// Returns the size of data that a caller may store merely to save time. It is a small part of the free space,
+    /// because the temporary directory may be in memory, or on the disk that a restore needs.
+    pub fn spare_bytes() -> u64 {
+        let disk = tempfile::tempfile().and_then(|file| Ok(rustix::fs::fstatvfs(file)?));
+        disk.map_or(0, |disk| disk.f_bavail.saturating_mul(disk.f_frsize) / 16)
+    }
+
     /// Stores `bytes`.
     pub fn append(&self, bytes: &[u8]) -> SpooledPiece {
         let mut content = self.content();
         let start = content.file_bytes + to_u64(content.memory.len());
         content.memory.extend_from_slice(bytes);
 
-        let max_bytes = if content.file.is_some() { WRITE_BYTES } else { MAX_MEMORY_BYTES };
+        let max_bytes = if content.file.is_some() { WRITE_BYTES } else { Self::MAX_MEMORY_BYTES };
         if content.memory.len() > max_bytes
             && !content.has_failed_to_write
             && let Err(error) = content.move_to_file()
@@ -128,12 +136,12 @@ impl Content {
 /// A file in which each position is written at most once, so that a stream cipher is enough.
 struct EncryptedFile {
     file: File,
-    key: Zeroizing<[u8; blake3::KEY_LEN]>,
+    key: Zeroizing<[u8; AES_256_KEY_LEN]>,
 }
 
 impl EncryptedFile {
     fn create() -> io::Result<Self> {
-        let mut key = Zeroizing::new([0; blake3::KEY_LEN]);
+        let mut key = Zeroizing::new([0; AES_256_KEY_LEN]);
         aws_lc_rs::rand::fill(&mut *key).map_err(|_| io::Error::other("the system has no random numbers"))?;
         Ok(Self { file: tempfile::tempfile()?, key })
     }
@@ -146,25 +154,38 @@ impl EncryptedFile {
         if is_disk_full || offset + to_u64(bytes.len()) > max_bytes {
             return Err(io::ErrorKind::StorageFull.into());
         }
-        self.file.write_all_at(&self.with_key_stream(offset, bytes), offset)
+        let mut encrypted = bytes.to_vec();
+        self.apply_key_stream(offset, &mut encrypted)?;
+        self.file.write_all_at(&encrypted, offset)
     }
 
     fn read(&self, offset: u64, length: usize) -> io::Result<Vec<u8>> {
         let mut bytes = vec![0; length];
         self.file.read_exact_at(&mut bytes, offset)?;
-        Ok(self.with_key_stream(offset, &bytes))
+        self.apply_key_stream(offset, &mut bytes)?;
+        Ok(bytes)
     }
 
-    /// Encrypts or decrypts the `bytes` at `offset`. The key stream is the extendable output of keyed BLAKE3.
-    fn with_key_stream(&self, offset: u64, bytes: &[u8]) -> Vec<u8> {
-        let mut key_stream = blake3::Hasher::new_keyed(&self.key).finalize_xof();
-        key_stream.set_position(offset);
-        let mut result = vec![0; bytes.len()];
-        key_stream.fill(&mut result);
-        for (result, byte) in result.iter_mut().zip(bytes) {
-            *result ^= byte;
+    /// Encrypts or decrypts the `bytes` at `offset`, with AES-256 in counter mode.
+    fn apply_key_stream(&self, offset: u64, bytes: &mut [u8]) -> io::Result<()> {
+        const BLOCK_BYTES: usize = 16;
+
+        let failed = |_| io::Error::other("the encryption of a temporary file has failed");
+        let key = UnboundCipherKey::new(&AES_256, &*self.key).and_then(EncryptingKey::ctr).map_err(failed)?;
+        let apply = |block_number: u64, blocks: &mut [u8]| {
+            let counter = EncryptionContext::Iv128(u128::from(block_number).to_be_bytes().into());
+            key.less_safe_encrypt(blocks, counter).map(drop).map_err(failed)
+        };
+
+        // The library can only begin at the start of a block.
+        let (first_block, skipped) = (offset / to_u64(BLOCK_BYTES), to_usize(offset % to_u64(BLOCK_BYTES)));
+        let (head, rest) = bytes.split_at_mut(bytes.len().min(BLOCK_BYTES - skipped));
+        let mut key_stream = [0; BLOCK_BYTES];
+        apply(first_block, &mut key_stream)?;
+        for (byte, key_byte) in head.iter_mut().zip(key_stream.iter().skip(skipped)) {
+            *byte ^= key_byte;
         }
-        result
+        if rest.is_empty() { Ok(()) } else { apply(first_block + 1, rest) }
     }
 }
 

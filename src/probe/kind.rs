@@ -4,10 +4,11 @@ use std::collections::BTreeMap;
 
 use bytes::Bytes;
 use veritar_core::Limits;
+use veritar_envelope::LayerReport;
 use veritar_io::ChecksumAlgorithms;
 
 use crate::evidence::Evidence;
-use crate::result::ProbeResult;
+use crate::result::{ContentFault, ProbeResult};
 
 /// Checks the content of one member.
 pub trait Probe: Send {
@@ -36,6 +37,14 @@ pub trait Probe: Send {
     /// `verify` crate, which decodes members to check them for damage. This method is called before [`Self::finish`],
     /// but not for a member that was excluded from that check.
     fn add_decoded(&mut self, _content: DecodedContent<'_>) {}
+
+    /// Whether the probe needs no content if [`ClosedLayers::dump_faults`] is given.
+    fn can_share_dump_check(&self) -> bool {
+        false
+    }
+
+    /// Receives the layers from which the content was decoded, just before [`Self::finish`].
+    fn add_layers(&mut self, _layers: ClosedLayers<'_>) {}
 
     /// Returns the result once the content is complete. Not called for a truncated member.
     fn finish(self: Box<Self>) -> ProbeResult;
@@ -68,6 +77,17 @@ pub struct DecodedContent<'a> {
     pub start: Option<&'a [u8]>,
 }
 
+/// The compression and encryption that the caller has removed from a member.
+#[derive(Debug, Clone, Copy)]
+pub struct ClosedLayers<'a> {
+    /// Their reports, outermost first.
+    pub reports: &'a [LayerReport],
+    /// False if the last one could not be opened.
+    pub has_content: bool,
+    /// The faults of the SQL dump inside them, if the caller has scanned it in place of the probe.
+    pub dump_faults: Option<&'a [ContentFault]>,
+}
+
 /// Describes one kind of probe, and starts probes of that kind.
 pub struct ProbeKind {
     /// The name used in rule files.
@@ -80,6 +100,8 @@ pub struct ProbeKind {
     pub facts: &'static [(&'static str, &'static str)],
     /// The part of the content whose SHA-256 the caller computes and compares with [`ProbeResult::expected_digest`].
     pub digest: Option<DigestScope>,
+    /// Whether the probe always needs the decoded content, and reports on the layers around it.
+    pub reports_layers: bool,
     /// Validates the settings of a rule. The error is a lower-case phrase that the caller puts into its message.
     pub check_settings: fn(&ProbeSettings) -> Result<(), String>,
     /// Starts a probe on one member.
@@ -90,7 +112,16 @@ impl ProbeKind {
     /// Creates a kind with default values. It is meant for struct update syntax, where the caller sets `name` and
     /// `about`.
     pub(crate) const fn new(start: fn(&ProbeInput<'_>) -> Box<dyn Probe>) -> Self {
-        Self { name: "", about: "", settings: &[], facts: &[], digest: None, check_settings: |_| Ok(()), start }
+        Self {
+            name: "",
+            about: "",
+            settings: &[],
+            facts: &[],
+            digest: None,
+            reports_layers: false,
+            check_settings: |_| Ok(()),
+            start,
+        }
     }
 }
 

@@ -100,7 +100,7 @@ pub use content_results::{CheckedContent, ContentResults, FaultyMember};
 pub use duplicity::{BackupTime as DuplicityTime, FileRole as DuplicityRole, SetFile as DuplicityFile};
 pub use etcd_snapshot::{EtcdChange, etcd_check, for_each_change, has_etcd_keys, has_snapshot_size};
 pub use evidence::{ComparedFault, Evidence, MemberEvidence};
-pub use kind::{DecodedContent, DigestScope, Probe, ProbeInput, ProbeKind, ProbeSettings};
+pub use kind::{ClosedLayers, DecodedContent, DigestScope, Probe, ProbeInput, ProbeKind, ProbeSettings};
 pub use own_digest::with_own_digest;
 pub use pki::{Certificate, check_directories, check_issued};
 pub use postgres::DumpVersions;

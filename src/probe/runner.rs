@@ -95,6 +95,11 @@ impl ProbeRunner {
         self.checksums = self.checksums.union(algorithms);
     }
 
+    /// Returns the algorithms that the checksum lists have used so far.
+    pub fn expected_checksums(&self) -> ChecksumAlgorithms {
+        self.checksums
+    }
+
     /// Whether a checksum list has asked for any algorithms so far, apart from SHA-256, which the caller computes.
     pub fn expects_checksums(&self) -> bool {
         !self.checksums.without(ChecksumAlgorithm::Sha256).is_empty()

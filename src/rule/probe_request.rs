@@ -85,10 +85,11 @@ impl ProbeRequest {
 
     /// Whether the probe must see the member without its compression and encryption.
     pub fn needs_decoding(&self) -> bool {
-        self.is_own() && reads_decoded_content(self.spec.kind)
+        self.spec.kind.reports_layers || (self.is_own() && reads_decoded_content(self.spec.kind))
     }
 
-    fn is_own(&self) -> bool {
+    /// Whether a user's rule has made the request.
+    pub fn is_own(&self) -> bool {
         matches!(self.purpose, Purpose::OwnRules)
     }
 }

@@ -101,7 +101,7 @@ pub use compare::{
     ChecksumList, ChecksumScope, Comparison, ContentSummary, ListedArchive, ListedOrigin, ListingError, Record,
     RecordedDigest, is_jsonl, is_other_listing, is_reformatted_listing, read_jsonl, read_jsonl_of_several,
 };
-pub use content::ContentCounts;
+pub use content::{ContentCounts, MemberProbes};
 pub use deep_search::{
     DeepResults, DeepSearch, Hit, InnerListing, MatchingLine, MemberBounds, Query, WantedDigest, WantedDigests,
 };
@@ -128,6 +128,7 @@ pub use parity::{ParityLayout, Percent, write_parity};
 pub use query::member_content::{Member, read_members};
 pub use query::members::{MemberDigest, MemberDigester, member_digests};
 pub use query::similar_paths::SimilarPaths;
+pub use query::typed_name::{NameCandidates, NameGuess, WrongGuess};
 pub use query::unchanged::WithUnchanged;
 pub use queue::{HashedContent, HashingPanicked, Job, MemberQueue, NoJob};
 pub use read::nested::OuterArchive;

@@ -39,6 +39,7 @@ mod own_rules;
 mod passwords;
 mod passphrase_files;
 mod project;
+mod reading_once;
 mod reading_options;
 mod rules_drafts;
 mod rules_from_several;

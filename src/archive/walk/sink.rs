@@ -35,6 +35,12 @@ pub trait Sink {
     /// Receives the metadata of the next member, and decides what happens to its content.
     fn entry(&mut self, entry: &Entry<'_>) -> MemberAction;
 
+    /// Whether a member of a zip archive is decoded and compared with its checksum even if [`Self::entry`] skips it.
+    #[doc(hidden)]
+    fn checks_skipped_members(&self) -> bool {
+        true
+    }
+
     /// Receives the next piece of the member's content, after `entry` returned [`MemberAction::Read`]. Chunk offsets
     /// count from the start of the tar stream.
     fn data(&mut self, _chunk: &Chunk) -> ControlFlow<()> {

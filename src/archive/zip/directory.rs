@@ -44,7 +44,7 @@ impl Directory {
         let has_wrapped_offsets = prefix_bytes >= WRAP && prefix_bytes.is_multiple_of(WRAP);
         while !rest.is_empty() && Record::of(file.get(rest.clone())?) != Some(Record::Signature) {
             let record = Record::CentralEntry.at_start_of(file.get(rest.clone())?)?;
-            let stated = CentralEntry::parse(record).offset;
+            let stated = CentralEntry::offset_in(record);
             let offset =
                 if has_wrapped_offsets { unwrapped(file, stated)? } else { stated.checked_add(prefix_bytes)? };
             allowed_bytes = allowed_bytes.checked_sub(to_u64(size_of::<EntryPlace>()))?;

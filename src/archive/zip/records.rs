@@ -238,6 +238,13 @@ pub(crate) struct CentralEntry {
 }
 
 impl CentralEntry {
+    /// Returns the offset that [`Self::parse`] would find.
+    pub(crate) fn offset_in(record: &[u8]) -> u64 {
+        match le_u32(record, 42) {
+            u32::MAX => Self::parse(record).offset,
+            offset => offset.into(),
+        }
+    }
     pub(crate) fn parse(record: &[u8]) -> Self {
         let (name, extra) = name_and_extra(record, Record::CentralEntry, 28);
         let numbers = [le_u32(record, 24), le_u32(record, 20), le_u32(record, 42)];

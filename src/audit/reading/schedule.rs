@@ -1,5 +1,5 @@
-//! Decides when each of several archives is read. Small archives are read in parallel, and large ones one after another
-//! with all threads.
+//! Decides when each of several archives is read. Small archives are read in parallel with one thread each. Large
+//! ones have all threads, but most formats keep only one of them busy, so two are read at a time.
 
 use std::any::Any;
 use std::collections::BTreeMap;
@@ -7,17 +7,20 @@ use std::ops::ControlFlow;
 use std::panic::{AssertUnwindSafe, catch_unwind, resume_unwind};
 use std::sync::atomic::{AtomicUsize, Ordering};
 use std::sync::mpsc::{RecvTimeoutError, channel, sync_channel};
-use std::sync::{Arc, RwLock};
+use std::sync::{Arc, Condvar, Mutex, PoisonError, RwLock};
 use std::thread::Scope;
 use std::time::Duration;
 
-use veritar_io::ArchivePath;
+use veritar_io::{ArchivePath, is_on_spinning_disk};
 use veritar_verify::Progress;
 
 use super::BatchProgress;
 
 /// Archives up to this size are verified on one thread each.
 const SMALL_ARCHIVE_BYTES: u64 = 16 << 20;
+
+/// The number of large archives that are read at a time. Each needs its own memory.
+const MAX_LARGE_ARCHIVES: usize = 2;
 
 /// For archives in object stores, the configured number of threads is multiplied by this factor, because the workers
 /// spend most of their time waiting for the network.
@@ -64,8 +67,7 @@ impl<'work> Supervisor<'work> for &'work Scope<'work, '_> {
     }
 }
 
-/// Calls `work` for each archive, with the number of threads that it may use. Small archives run in parallel with one
-/// thread each, and large ones run alone.
+/// Calls `work` for each archive, with the number of threads that it may use.
 ///
 /// The results go to `receive` in the order of the archives, until it returns `Break` or `supervisor` stops the work.
 pub fn for_each_archive<'work, T: Send + 'work>(
@@ -81,7 +83,13 @@ pub fn for_each_archive<'work, T: Send + 'work>(
     let _display = supervisor.show(&batch_name(&archives), &progress);
 
     let archives = Arc::new(archives);
-    let scheduler = Scheduler { archives: Arc::clone(&archives), threads, progress, processors: RwLock::new(()) };
+    let scheduler = Scheduler {
+        archives: Arc::clone(&archives),
+        threads,
+        progress,
+        processors: RwLock::new(()),
+        large_slots: Slots::default(),
+    };
     let work_at = move |index: usize| scheduler.run(index, &work);
     let mut receive_at = |index: usize, result: T| receive(&archives[index], result);
 
@@ -113,9 +121,34 @@ struct Scheduler {
     /// The number of threads that a large archive may use.
     threads: usize,
     progress: Arc<BatchProgress>,
-    /// This lock stands for the processors. Small archives share it. A large archive uses all threads, so it takes the
-    /// lock exclusively.
+    /// This lock stands for the processors. An archive that must be read alone takes it exclusively.
     processors: RwLock<()>,
+    large_slots: Slots,
+}
+
+/// Counts the large archives that are being read.
+#[derive(Default)]
+struct Slots {
+    used: Mutex<usize>,
+    freed: Condvar,
+}
+
+/// Frees a slot when it is dropped.
+struct Slot<'a>(&'a Slots);
+
+impl Slots {
+    fn take(&self) -> Slot<'_> {
+        let used = self.used.lock().unwrap_or_else(PoisonError::into_inner);
+        *self.freed.wait_while(used, |used| *used >= MAX_LARGE_ARCHIVES).unwrap_or_else(PoisonError::into_inner) += 1;
+        Slot(self)
+    }
+}
+
+impl Drop for Slot<'_> {
+    fn drop(&mut self) {
+        *self.0.used.lock().unwrap_or_else(PoisonError::into_inner) -= 1;
+        self.0.freed.notify_one();
+    }
 }
 
 impl Scheduler {
@@ -127,6 +160,13 @@ impl Scheduler {
         let result = if self.archives.len() > 1 && bytes.is_some_and(|bytes| bytes <= SMALL_ARCHIVE_BYTES) {
             let _shared = self.processors.read();
             work(path, 1, &archive_progress)
+        } else if self.archives.len() > 1
+            && bytes.is_some()
+            && path.file().is_some_and(|file| !is_on_spinning_disk(file))
+        {
+            let _slot = self.large_slots.take();
+            let _shared = self.processors.read();
+            work(path, self.threads, &archive_progress)
         } else {
             // A pipe does not take the lock, because reading it can block forever. It would then hold up the
             // archives before it.

@@ -9,7 +9,7 @@ use std::sync::Arc;
 
 use blake3::Hasher;
 use veritar_history::{RequestedFiles, SeriesTable, SeriesTables};
-use veritar_io::{ArchivePath, file_version, hash_file_times, hash_file_times_if_exists};
+use veritar_io::{ArchivePath, file_version, hash_absent_file, hash_file_times, hash_file_times_if_exists};
 use veritar_verify::{
     FolderChecksums, HashAlgorithms, ReadOptions, RuleSelection, VerifyOptions, records_in_shared_lists,
     requested_files_version, sidecar_paths,
@@ -80,8 +80,12 @@ pub(super) fn version(archive: &ArchivePath, checksums: &FolderChecksums) -> io:
                 return Err(io::Error::other("results cannot be stored for a pipe or device"));
             }
             hash_file_times(&mut hasher, path, &file)?;
-            for sidecar in sidecar_paths(archive, checksums).iter().filter_map(ArchivePath::file) {
-                hash_file_times_if_exists(&mut hasher, sidecar);
+            for sidecar in sidecar_paths(archive, checksums) {
+                match sidecar.file() {
+                    Some(_) if archive.is_known_to_lack(&sidecar) => hash_absent_file(&mut hasher),
+                    Some(file) => hash_file_times_if_exists(&mut hasher, file),
+                    None => {}
+                }
             }
         }
         ArchivePath::Object(directory) if directory.url.is_folder() => {

@@ -20,10 +20,10 @@ pub use error::{CertificateError, EncryptError};
 use std::fmt;
 use std::io::{self, Write};
 
-use flate2::GzBuilder;
-use flate2::write::GzEncoder;
 use veritar_core::Secret;
-use veritar_envelope::{ZstdEncoder, gzip_failure_mark, openpgp_failure_mark, zstd_failure_mark, zstd_levels};
+use veritar_envelope::{
+    GzipEncoder, ZstdEncoder, gzip_failure_mark, openpgp_failure_mark, zstd_failure_mark, zstd_levels,
+};
 
 use openpgp::{MessageKeys, MessageWriter};
 use shared_writer::SharedWriter;
@@ -110,7 +110,7 @@ impl ArchiveEncoding {
         self.encoder_on_threads(out, 1)
     }
 
-    /// Like [`Self::encoder`], with this many threads for zstd.
+    /// Like [`Self::encoder`], with this many threads for the compression.
     pub(crate) fn encoder_on_threads<W: Write + Send + 'static>(
         &self,
         out: W,
@@ -129,8 +129,7 @@ impl ArchiveEncoding {
         encoder.compressor = Some(match self.compression {
             Compression::None => Compressor::None(encryptor),
             Compression::Gzip(level) => {
-                let gzip = GzBuilder::new().mtime(0).write(encryptor, flate2::Compression::new(level));
-                Compressor::Gzip(Box::new(gzip))
+                Compressor::Gzip(GzipEncoder::new(encryptor, level, threads).map_err(EncryptError::Write)?)
             }
             Compression::Zstd(level) => {
                 let zstd = ZstdEncoder::new(encryptor, level).and_then(|zstd| zstd.on_threads(threads));
@@ -191,7 +190,7 @@ pub struct ArchiveEncoder<W: Write + Send + 'static = Box<dyn Write + Send>> {
 
 enum Compressor<W: Write + Send + 'static> {
     None(Encryptor<W>),
-    Gzip(Box<GzEncoder<Encryptor<W>>>),
+    Gzip(GzipEncoder<Encryptor<W>>),
     Zstd(ZstdEncoder<Encryptor<W>>),
 }
 

@@ -12,7 +12,7 @@ use super::storage::Storage;
 use super::{PublishError, names, receipts};
 
 /// The memory for the complete texts of the newest receipts. An older one is read again if its details are needed.
-const MAX_TEXT_BYTES: usize = 32 << 20;
+const MAX_TEXT_BYTES: usize = 4 << 20;
 
 /// The receipts that were read from one target, and the first error that leaves its content in doubt.
 #[derive(Debug, Default)]

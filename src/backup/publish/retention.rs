@@ -361,6 +361,31 @@ impl Pruner {
         Ok(Inventory { archives, decisions: history.decisions })
     }
 
+    /// Does what [`delete`] does for each removal, but waits for the disk only once.
+    fn delete_all<'r>(
+        &self,
+        removals: &[(&'r Receipt, Option<&String>)],
+    ) -> Vec<(&'r Receipt, Result<(), PublishError>)> {
+        let mut results = Vec::new();
+        for (receipt, archive) in removals {
+            let parity_files = names::parity(receipt).filter(|file| is_file(&self.files, file));
+            let deleted = archive.iter().copied().chain(parity_files).try_for_each(|name| remove(&self.files, name));
+            results.push((*receipt, deleted));
+        }
+
+        let mut is_synced = false;
+        for (receipt, result) in results.iter_mut().filter(|(_, result)| result.is_ok()) {
+            if !is_synced {
+                *result = self.files.sync();
+                is_synced = result.is_ok();
+            }
+            if is_synced {
+                *result = remove(&self.files, &names::receipt(&receipt.archive));
+            }
+        }
+        results
+    }
+
     /// Deletes what `plan` allows, unless this is a dry run, and reports what was deleted and what was kept.
     fn apply(&self, plan: &DeletionPlan<'_>, mode: Mode) -> Expired {
         let path_of = |receipt: &Receipt| self.files.path_of(&receipt.archive);
@@ -375,18 +400,11 @@ impl Pruner {
         let receipts_only = plan.obsolete_receipts.iter().map(|receipt| (*receipt, None));
         let mut removals: Vec<(&Receipt, Option<&String>)> = archives.chain(receipts_only).collect();
         removals.sort_by_key(|(receipt, _)| receipt.order_in_series());
-        for (receipt, archive) in removals {
-            let mut contents: Vec<&str> = Vec::new();
-            if let Some(archive) = archive {
-                contents.push(archive);
-            }
-            let parity_files = names::parity(receipt).filter(|file| is_file(&self.files, file));
-            contents.extend(parity_files.map(String::as_str));
-
-            let deleted = match mode {
-                Mode::Delete => delete(&self.files, &contents, &names::receipt(&receipt.archive)),
-                Mode::DryRun => Ok(()),
-            };
+        let receipts = match mode {
+            Mode::Delete => self.delete_all(&removals),
+            Mode::DryRun => removals.iter().map(|(receipt, _)| (*receipt, Ok(()))).collect(),
+        };
+        for (receipt, deleted) in receipts {
             match deleted {
                 Ok(()) => expired.archives.push(path_of(receipt)),
                 Err(error) => expired.warnings.push(deletion_warning(&path_of(receipt), &error)),
@@ -432,14 +450,16 @@ impl Pruner {
 /// Deletes the files of a backup, and then its receipt. In the other order, a crash could leave files that no later run
 /// deletes.
 pub(super) fn delete(files: &Storage, contents: &[&str], receipt: &str) -> Result<(), PublishError> {
-    for name in contents {
-        debug!("{name}: deleting");
-        files.remove(name).map_err(PublishError::io("delete", files.path_of(name)))?;
-    }
+    contents.iter().try_for_each(|name| remove(files, name))?;
     if !contents.is_empty() {
         files.sync()?;
     }
-    files.remove(receipt).map_err(PublishError::io("delete", files.path_of(receipt)))
+    remove(files, receipt)
+}
+
+fn remove(files: &Storage, name: &str) -> Result<(), PublishError> {
+    debug!("{name}: deleting");
+    files.remove(name).map_err(PublishError::io("delete", files.path_of(name)))
 }
 
 #[cfg(test)]

@@ -34,6 +34,7 @@ use crate::cli::terminal::output;
 use crate::cli::terminal::signals::Signals;
 
 pub(crate) fn run(args: &AuditArgs, given: &TypedOptions) -> Result<Exit, CliError> {
+    veritar_io::remember_directories();
     let mut verifying = options::verify_options(&checks_of_archives(args), &args.reading, args.at)?;
     verifying.read.blobs = true;
     let auditing = audit_options(args, &verifying)?;

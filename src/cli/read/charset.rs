@@ -85,6 +85,10 @@ pub(crate) fn read_ahead(
         fn entry(&mut self, entry: &Entry<'_>) -> MemberAction {
             if self.0(entry) { MemberAction::Stop } else { MemberAction::Skip }
         }
+
+        fn checks_skipped_members(&self) -> bool {
+            false
+        }
     }
 
     let options = ReadOptions { progress: Arc::default(), ..options.clone() };

@@ -2,8 +2,8 @@
 
 use std::collections::BTreeSet;
 
-use veritar_core::{EntryKind, SecretProvider, base_name, composed, escaped, normalized, unescaped};
-use veritar_verify::{ReadOptions, has_archive_suffix};
+use veritar_core::{SecretProvider, escaped, normalized};
+use veritar_verify::{NameCandidates, ReadOptions, has_archive_suffix};
 
 use super::archive_files::ArchiveFiles;
 use super::charset::read_ahead;
@@ -17,15 +17,9 @@ pub(crate) struct MemberNames {
     pub(crate) paths: Vec<Vec<u8>>,
 }
 
-/// The members that one typed name may refer to.
-#[derive(Default)]
-struct Candidates {
-    name: Vec<u8>,
-    is_path: bool,
-    /// Up to two paths with this file name.
-    with_name: BTreeSet<Vec<u8>>,
-    /// The member whose path precedes a `!` in the name, or the file whose path precedes a slash.
-    inner_archive: Option<Vec<u8>>,
+/// Tells the user which member a file name was taken for.
+pub(crate) fn note_only_member(path: &[u8]) {
+    output::print_note(&format!("{} is the only member with that name", escaped(path)));
 }
 
 /// Whether a name has the form `inner!file` or `inner.tar/file`.
@@ -42,14 +36,12 @@ impl MemberNames {
         options: &ReadOptions,
         secrets: &mut dyn SecretProvider,
     ) -> Result<Option<Self>, CliError> {
-        /// Each name costs time for every member, and more names come from a script.
-        const MAX_NAMES: usize = 64;
-
+        let has_many_names = self.paths.len() > NameCandidates::MAX_NAMES;
         let may_resolve = |path: &Vec<u8>| !path.contains(&b'/') || may_lead_into_archive(path);
-        if !files.can_be_read_again() || self.paths.len() > MAX_NAMES || !self.paths.iter().any(may_resolve) {
+        if !files.can_be_read_again() || has_many_names || !self.paths.iter().any(may_resolve) {
             return Ok(None);
         }
-        let mut all: Vec<Candidates> = self.paths.iter().map(|typed| Candidates::new(typed)).collect();
+        let mut all: Vec<NameCandidates> = self.paths.iter().map(|typed| NameCandidates::new(typed)).collect();
         read_ahead(files.open(options), &self.inside, options, secrets, |entry| {
             for candidates in all.iter_mut() {
                 candidates.add(&normalized(entry.path), entry.kind);
@@ -57,8 +49,7 @@ impl MemberNames {
             false
         })?;
 
-        let archives: BTreeSet<Option<&Vec<u8>>> =
-            all.iter().map(|one| one.inner_archive.as_ref().filter(|_| !one.is_path)).collect();
+        let archives: BTreeSet<Option<&[u8]>> = all.iter().map(|one| Some(one.inner_path()?.0)).collect();
         let archive = match archives.first() {
             Some(only) if archives.len() == 1 => *only,
             _ => {
@@ -67,37 +58,15 @@ impl MemberNames {
             }
         };
         let mut resolved = self.clone();
-        resolved.inside.extend(archive.cloned());
-        for (path, candidates) in resolved.paths.iter_mut().zip(&all).filter(|(_, candidates)| !candidates.is_path) {
-            if let Some(archive) = archive {
-                *path = candidates.name[composed(archive).len() + 1..].to_vec();
-            } else if let (Some(only), 1) = (candidates.with_name.first(), candidates.with_name.len()) {
-                output::print_note(&format!("{} is the only member with that name", escaped(only)));
-                path.clone_from(only);
+        resolved.inside.extend(archive.map(<[u8]>::to_vec));
+        for (path, candidates) in resolved.paths.iter_mut().zip(&all) {
+            if let (Some(_), Some((_, inner))) = (archive, candidates.inner_path()) {
+                *path = inner.to_vec();
+            } else if let Some(only) = candidates.only_path() {
+                note_only_member(only);
+                *path = only.to_vec();
             }
         }
         Ok((resolved != *self).then_some(resolved))
-    }
-}
-
-impl Candidates {
-    fn new(typed: &[u8]) -> Self {
-        Self { name: composed(&unescaped(typed).unwrap_or_else(|| typed.to_vec())).into_owned(), ..Self::default() }
-    }
-
-    fn add(&mut self, path: &[u8], kind: EntryKind) {
-        let comparable = composed(path);
-        self.is_path |= matches!(comparable.strip_prefix(&*self.name), Some([] | [b'/', ..]));
-        if base_name(&comparable) == self.name && self.with_name.len() < 2 {
-            self.with_name.insert(path.to_vec());
-        }
-        let is_inner_archive = match self.name.strip_prefix(&*comparable) {
-            Some([b'!', _, ..]) => true,
-            Some([b'/', _, ..]) => kind == EntryKind::File,
-            _ => false,
-        };
-        if is_inner_archive && !path.is_empty() {
-            self.inner_archive = Some(path.to_vec());
-        }
     }
 }

@@ -23,7 +23,7 @@ pub struct ListLine<'a> {
     pub number: u64,
     /// The text without its line end. The groups of gpg and certutil have been joined, as `sha256sum` would write them.
     pub text: &'a [u8],
-    /// What the line says.
+    /// The file and the digest that the line lists, if it lists any.
     pub parsed: ChecksumLine,
 }
 

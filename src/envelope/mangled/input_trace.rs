@@ -263,6 +263,10 @@ impl Source for TracedInput {
     fn is_in_memory(&self) -> bool {
         self.inner.is_in_memory()
     }
+
+    fn shared_bytes(&self) -> Option<Bytes> {
+        self.inner.shared_bytes()
+    }
 }
 
 impl Layer for TracedInput {

@@ -1,26 +1,17 @@
 //! Salvages bzip2 block by block.
-//!
-//! Each block begins with a 48-bit magic number and the CRC of its content. Another magic number ends the stream.
-//! Blocks are not aligned to bytes, so the search tests every bit position.
 
 use std::io;
 
 use bzip2::{Decompress, Status};
 use crc_fast::{CrcAlgorithm, checksum};
-use veritar_core::{Condition, bytes_at, to_u64, to_usize};
+use veritar_core::{Condition, to_u64, to_usize};
 
 use super::effort::{DECODER_SETUP_WORK, Effort};
 use super::{Salvage, SalvageContext};
+use crate::bzip2::blocks::{
+    CRC_BITS, MAGIC_BITS, MAX_BLOCK_BITS, Magic, STREAM_HEADER_BYTES, bits, magics, single_block_stream,
+};
 use crate::salvaged::{Collector, Salvaged};
-
-/// The magic number that begins a block (the digits of pi).
-const BLOCK_MAGIC: u64 = 0x3141_5926_5359;
-/// The magic number that ends a stream (the digits of the square root of pi).
-const END_MAGIC: u64 = 0x1772_4538_5090;
-const MAGIC_BITS: u64 = 48;
-const CRC_BITS: u64 = 32;
-/// A stream begins with `BZh` and a digit for the block size.
-const STREAM_HEADER_BYTES: usize = 4;
 
 /// The decoder clears tables of several megabytes for each block.
 const BLOCK_SETUP_WORK: u64 = 4 * DECODER_SETUP_WORK;
@@ -30,8 +21,6 @@ const WORK_PER_DISCARDED_BYTE: u64 = 8;
 
 /// The largest block of any stream.
 const BLOCK_BYTES: usize = 900_000;
-/// No compressor expands a block to twice its size, so a compressed block has at most this many bits.
-const MAX_BLOCK_BITS: u64 = 2 * 900_000 * 8;
 
 pub(super) struct Bzip2;
 
@@ -78,25 +67,6 @@ impl Salvage for Bzip2 {
     }
 }
 
-/// A magic number that was found in the input.
-struct Magic {
-    start_bit: u64,
-    /// Whether it begins a block. Otherwise, it ends a stream.
-    is_block: bool,
-}
-
-/// Finds all magic numbers, at any bit position.
-fn magics(input: &[u8]) -> impl Iterator<Item = Magic> {
-    let windows = (0..input.len()).map_while(|at| Some((at, u64::from_be_bytes(bytes_at(input, at)?))));
-    windows.flat_map(|(at, window)| {
-        (0..8_u32).filter_map(move |shift| {
-            let bits = window >> 16_u32.saturating_sub(shift) & 0xFFFF_FFFF_FFFF;
-            let start = to_u64(at).saturating_mul(8).saturating_add(shift.into());
-            matches!(bits, BLOCK_MAGIC | END_MAGIC).then_some(Magic { start_bit: start, is_block: bits == BLOCK_MAGIC })
-        })
-    })
-}
-
 /// A block whose CRC is correct.
 #[derive(Default)]
 struct DecodedBlock {
@@ -105,28 +75,10 @@ struct DecodedBlock {
     reaches_end: bool,
 }
 
-/// Builds a complete stream around the block between the bits `start` and `end`, because the library only decodes
-/// streams. `crc` is the CRC of the block, which is also the CRC of a stream with only that block.
-fn single_block_stream(input: &[u8], start: u64, end: u64, crc: u64) -> Option<Vec<u8>> {
-    let mut stream = BitWriter { bytes: b"BZh9".to_vec(), pending: 0, count: 0 };
-    let mut at = start;
-    while at < end {
-        let count = end.saturating_sub(at).min(32);
-        stream.add(bits(input, at, count)?, count);
-        at = at.saturating_add(count);
-    }
-    stream.add(END_MAGIC >> 16, CRC_BITS);
-    stream.add(END_MAGIC & 0xFFFF, 16);
-    stream.add(crc, CRC_BITS);
-    // Padding flushes the last partial byte.
-    stream.add(0, 7);
-    Some(stream.bytes)
-}
-
 /// Decodes the block between the bits `start` and `end`. Returns `None` if its CRC is wrong.
 fn decode_block(input: &[u8], start: u64, end: u64, effort: &Effort) -> Option<DecodedBlock> {
     let crc = bits(input, start.saturating_add(MAGIC_BITS), CRC_BITS)?;
-    let stream = single_block_stream(input, start, end, crc)?;
+    let stream = single_block_stream(input, start..end, b'9')?;
 
     let mut content = Vec::with_capacity(BLOCK_BYTES);
     let mut decoder = Decompress::new(false);
@@ -144,39 +96,6 @@ fn decode_block(input: &[u8], start: u64, end: u64, effort: &Effort) -> Option<D
                 effort.charge(to_u64(content.len()).saturating_mul(WORK_PER_DISCARDED_BYTE));
                 return None;
             }
-        }
-    }
-}
-
-/// Reads `count` bits, at most 32, from the bit position `at`. The first bit becomes the most significant one.
-fn bits(input: &[u8], at: u64, count: u64) -> Option<u64> {
-    let start = to_usize(at >> 3);
-    let mut window = [0; 8];
-    let rest = input.get(start..)?;
-    for (target, byte) in window.iter_mut().zip(rest) {
-        *target = *byte;
-    }
-    let shifted = u64::from_be_bytes(window) << (at & 7);
-    shifted.checked_shr(u32::try_from(64_u64.saturating_sub(count)).ok()?)
-}
-
-/// Packs bits into bytes, most significant bit first.
-struct BitWriter {
-    bytes: Vec<u8>,
-    /// The lowest `count` bits of this value have not been written yet.
-    pending: u64,
-    count: u64,
-}
-
-impl BitWriter {
-    /// Adds the lowest `count` bits of `value`, at most 32.
-    fn add(&mut self, value: u64, count: u64) {
-        self.pending = self.pending << count | value;
-        self.count = self.count.saturating_add(count);
-        while let Some(left) = self.count.checked_sub(8) {
-            let [.., byte] = (self.pending >> left).to_be_bytes();
-            self.bytes.push(byte);
-            self.count = left;
         }
     }
 }

@@ -162,7 +162,9 @@ impl ZipDecoder {
                 expand(&mut **layer, length, &mut compcol::zip_implode::Decoder::raw_from_gp_flags(flags, bytes), emit)?
             }
             (ZipMethod::Stored, _) => copy(&mut **layer, length, emit)?,
-            (ZipMethod::Bzip2, _) => decompress(layer, length, &|data| bzip2::open_bzip2(data, depth, limits), emit)?,
+            (ZipMethod::Bzip2, _) => {
+                decompress(layer, length, &|data| bzip2::open_bzip2(data, depth, limits, 1), emit)?
+            }
             (ZipMethod::Zstd, _) => decompress(layer, length, &|data| zstd::open_zstd(data, depth, limits), emit)?,
             (ZipMethod::Xz, _) => decompress(layer, length, &|data| xz::open_xz(data, depth, limits, 1), emit)?,
         };

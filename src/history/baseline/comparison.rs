@@ -57,7 +57,7 @@ pub struct Baseline {
     /// Earlier releases have the tables of a swarm and the repositories of DTR here.
     #[serde(skip_serializing_if = "BTreeMap::is_empty")]
     pub(crate) objects: BTreeMap<String, Tracked>,
-    /// If there are thousands of items, this has them as JSON in gzip and base64, and `items` is empty.
+    /// If there are many items, this has them as JSON in gzip and base64, and `items` is empty.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub(super) packed_items: Option<String>,
     /// Earlier releases pack the objects of products separately.

@@ -12,8 +12,8 @@ use flate2::write::GzEncoder;
 use super::comparison::Baseline;
 use super::tracked::Tracked;
 
-/// A baseline with more items is packed.
-const MAX_PLAIN_ITEMS: usize = 2560;
+/// A baseline with more items is packed. `status` reads all receipts, and would spend most of its time on plain items.
+const MAX_PLAIN_ITEMS: usize = 32;
 
 /// No baseline has as much text.
 const MAX_UNPACKED_BYTES: u64 = 256 << 20;

@@ -34,8 +34,13 @@ fn hash_times(hasher: &mut Hasher, file: &Metadata) {
 pub fn hash_file_times_if_exists(hasher: &mut Hasher, path: &Path) {
     let file = std::fs::metadata(path).ok().filter(Metadata::is_file);
     if file.is_none_or(|file| hash_file_times(hasher, path, &file).is_err()) {
-        hasher.update(b"none ");
+        hash_absent_file(hasher);
     }
+}
+
+/// Like [`hash_file_times_if_exists`], for a file that is known to be missing.
+pub fn hash_absent_file(hasher: &mut Hasher) {
+    hasher.update(b"none ");
 }
 
 /// Returns a string that changes whenever the file at `path` is written or replaced. The string reveals nothing about

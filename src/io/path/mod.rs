@@ -1,6 +1,7 @@
 //! Defines [`ArchivePath`], which lets other crates treat local files, objects in a store and standard input alike.
 
 mod file_version;
+mod known_names;
 mod spellings;
 mod stored_object;
 
@@ -16,7 +17,8 @@ use veritar_core::{PrintedCommand, escaped_path_text, path_from_text, path_text}
 
 use crate::source::{ObjectUrl, ReadAt, SizedFile, SourceReader};
 
-pub use file_version::{file_version, hash_file_times, hash_file_times_if_exists};
+pub use file_version::{file_version, hash_absent_file, hash_file_times, hash_file_times_if_exists};
+pub use known_names::{remember_directories, resolved_directory};
 pub use spellings::absolute_spellings;
 pub use stored_object::StoredObject;
 
@@ -276,6 +278,11 @@ impl ArchivePath {
     /// for local files.
     pub fn is_missing(&self) -> bool {
         matches!(self, Self::Object(object) if object.is_missing())
+    }
+
+    /// Whether a recent listing shows this local file without `sibling`. See [`remember_directories`].
+    pub fn is_known_to_lack(&self, sibling: &Self) -> bool {
+        self.file().zip(sibling.file()).is_some_and(|(file, sibling)| known_names::lacks(file, sibling))
     }
 
     /// Lists the files and subdirectories of this directory, sorted by name. Hidden files are left out.

@@ -25,6 +25,7 @@ pub(crate) const KIND: ProbeKind = ProbeKind {
     settings: &[],
     facts: &[],
     digest: Some(DigestScope::WithoutTrailer(DIGEST_BYTES)),
+    reports_layers: false,
     check_settings: |_| Ok(()),
     start: |input| {
         let name = base_name(input.path);

@@ -111,6 +111,7 @@ pub(crate) const KIND: ProbeKind = ProbeKind {
         ("storage-version", "version of the storage format; missing before etcd 3.6"),
     ],
     digest: Some(DigestScope::WithoutTrailer(DIGEST_BYTES)),
+    reports_layers: false,
     check_settings: |settings| has_word(settings, "digest", "none").and_then(|_| min_keys(settings)).map(drop),
     start: |input: &ProbeInput<'_>| {
         Box::new(EtcdSnapshotProbe {

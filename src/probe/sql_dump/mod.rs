@@ -92,6 +92,7 @@ pub(crate) static KIND: ProbeKind = ProbeKind {
         ("rows", "number of rows in the `COPY` statements of a PostgreSQL dump"),
     ],
     digest: None,
+    reports_layers: false,
     check_settings: |settings| {
         has_word(settings, "end-marker", "none").and_then(|_| required_database(settings)).map(drop)
     },

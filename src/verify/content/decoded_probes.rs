@@ -1,198 +1,208 @@
-//! Runs the probes of a user's rules on the content inside a member's compression and encryption.
+//! Runs probes on the content inside a member's compression and encryption.
 //!
-//! The member is decoded apart from its automatic check, because the user can skip that check, and because that check
-//! stops at content that is no backup.
+//! They have no decoder of their own. They see each chunk on its way from the layers to the content check, and then
+//! whatever that check has not read.
 
-use std::sync::Arc;
+use std::io;
+use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
-use veritar_archive::{ContentKind, ContentOrigin, FileName, HEAD_BYTES, classify};
+use bytes::Bytes;
+use veritar_archive::ContentKind;
+use veritar_core::Finding;
 use veritar_core::code::{self, OnError, Severity};
-use veritar_core::{Finding, SecretProvider, UNKNOWN_SIZE, normalized, to_usize};
-use veritar_io::{CHUNK_BYTES, Source};
-use veritar_probe::{ContentFault, Probe, ProbeInput, ProbeResult, ProbeSpec, with_own_digest};
-use veritar_rule::ProbeRequest;
+use veritar_envelope::{Decoder, Layer, LayerReport};
+use veritar_io::{BufferedSource, CHUNK_BYTES, ChunkStream};
+use veritar_probe::{ClosedLayers, ContentFault, Probe, ProbeResult, ProbeSpec};
 
-use super::ContentCheck;
-use super::feed::{Feed, MemberReader};
-use super::inner_archive::{InnerArchive, to_fault};
-use crate::error::Error;
+use super::inner_archive::to_fault;
+use crate::reader::ArchiveReader;
 
-/// The result of each probe, or `None` where the result for the stored bytes applies.
-type Results = Vec<Option<ProbeResult>>;
-
-/// A member whose probes need its decoded content.
-pub(super) struct DecodedProbes {
-    path: Vec<u8>,
-    size: u64,
-    specs: Vec<Arc<ProbeSpec>>,
-    state: State,
+/// A probe that must see a member without its layers.
+pub(crate) struct DecodingRequest {
+    /// Its position among all probes of the member.
+    pub(crate) index: usize,
+    pub(crate) spec: Arc<ProbeSpec>,
+    /// Whether a user's rule has asked for it.
+    pub(crate) is_own: bool,
 }
 
-enum State {
-    AwaitingHead(Vec<u8>),
-    Decoding(Box<Feed<Decoder>>),
-    /// The member is neither compressed nor encrypted.
-    Plain,
-    /// The member cannot be decoded, for this reason.
-    Unreadable(String),
+/// The probes of one member. Clones share them, because the member may be decoded on another thread.
+#[derive(Clone)]
+pub(super) struct DecodedProbes(Arc<Mutex<State>>);
+
+struct State {
+    probes: Vec<(DecodingRequest, Box<dyn Probe>)>,
+    decoding: Decoding,
+    /// Whether the content check scans an SQL dump, so that a probe need not do the same.
+    shares_dump_check: bool,
+    dump_result: Option<Arc<ProbeResult>>,
+    is_zip: bool,
 }
 
-impl ContentCheck<'_> {
-    /// Begins a file on which `requests` run. Its content is passed to [`Self::data`], like that of any member.
-    pub(crate) fn begin_probes(&mut self, path: &[u8], size: u64, requests: &[ProbeRequest]) {
-        let decoding = requests.iter().filter(|request| request.needs_decoding());
-        let specs: Vec<_> = decoding.map(|request| Arc::clone(request.spec())).collect();
-        if !specs.is_empty() {
-            // A rule asks for the content, so the secrets are tried however often they have failed.
-            self.secrets.begin_member(true);
-            let (path, state) = (normalized(path).into_owned(), State::AwaitingHead(Vec::new()));
-            self.probes = Some(Box::new(DecodedProbes { path, size, specs, state }));
-        }
+enum Decoding {
+    /// The member could not be read, for this reason.
+    Failed(String),
+    /// The member is a zip archive without layers.
+    NotNeeded,
+    Open(Box<dyn Layer>),
+    /// A layer could not be opened.
+    Refused(Vec<LayerReport>),
+    Closed(Vec<LayerReport>),
+}
+
+impl DecodedProbes {
+    pub(super) fn new(probes: Vec<(DecodingRequest, Box<dyn Probe>)>) -> Self {
+        let decoding = Decoding::Failed("its layers could not be opened".to_owned());
+        Self(Arc::new(Mutex::new(State {
+            probes,
+            decoding,
+            shares_dump_check: false,
+            dump_result: None,
+            is_zip: false,
+        })))
     }
 
-    pub(super) fn pass_to_probes(&mut self, bytes: &[u8]) {
-        let Some(mut probes) = self.probes.take() else { return };
-        match &mut probes.state {
-            State::AwaitingHead(head) if head.len() + bytes.len() < to_usize(probes.size).min(HEAD_BYTES) => {
-                head.extend_from_slice(bytes);
-            }
-            State::AwaitingHead(_) => self.start_decoding(&mut probes, bytes),
-            State::Decoding(feed) => feed.update(bytes, &mut self.secrets),
-            State::Plain | State::Unreadable(_) => {}
-        }
-        self.probes = Some(probes);
-    }
-
-    /// Classifies the member by the collected head and the `next` bytes.
-    fn start_decoding(&mut self, probes: &mut DecodedProbes, next: &[u8]) {
-        let State::AwaitingHead(head) = &probes.state else { return };
-        let joined;
-        let start = if head.is_empty() {
-            next
+    /// Puts the probes between `reader` and its layers.
+    pub(super) fn attach(&self, reader: &mut ArchiveReader) {
+        if let Some(layers) = reader.unopened_layers() {
+            self.state().decoding = Decoding::Refused(layers.to_vec());
+        } else if reader.formats().is_empty() {
+            self.state().decoding = Decoding::NotNeeded;
         } else {
-            joined = [head, next].concat();
-            &joined
-        };
-
-        let kind = classify(FileName::new(&probes.path), start, ContentOrigin::Member);
-        probes.state = match kind {
-            ContentKind::Layer | ContentKind::Zip => match self.inner_archive(&probes.path, kind) {
-                Ok(member) => {
-                    let mut feed = Feed::start(Decoder { member, specs: probes.specs.clone() }, probes.size);
-                    feed.update(start, &mut self.secrets);
-                    State::Decoding(Box::new(feed))
-                }
-                Err(reason) => State::Unreadable(reason),
-            },
-            _ => State::Plain,
-        };
-    }
-
-    /// Ends the member. `results` are those for its stored bytes, and are replaced where it had to be decoded. An
-    /// incomplete member has none.
-    pub(crate) fn end_probes(&mut self, results: &mut [(ProbeRequest, ProbeResult)]) {
-        let Some(mut probes) = self.probes.take() else { return };
-        if results.is_empty() {
-            return;
-        }
-        self.start_decoding(&mut probes, &[]);
-        let decoded = match probes.state {
-            State::AwaitingHead(_) | State::Plain => return,
-            State::Decoding(feed) => feed.finish(&mut self.secrets),
-            State::Unreadable(reason) => Err(reason),
-        };
-        let decoded =
-            decoded.unwrap_or_else(|reason| probes.specs.iter().map(|spec| Some(not_run(spec, &reason))).collect());
-
-        let stored = results.iter_mut().filter(|(request, _)| request.needs_decoding());
-        for ((_, result), decoded) in stored.zip(decoded) {
-            if let Some(decoded) = decoded {
-                *result = decoded;
-            }
-        }
-    }
-}
-
-struct Decoder {
-    member: InnerArchive,
-    specs: Vec<Arc<ProbeSpec>>,
-}
-
-impl MemberReader for Decoder {
-    type Output = Result<Results, String>;
-
-    fn read(&self, source: Box<dyn Source>, secrets: &mut dyn SecretProvider) -> Self::Output {
-        self.run_probes(source, secrets).map_err(|error| error.to_string())
-    }
-
-    fn not_read(reason: &str) -> Self::Output {
-        Err(reason.to_owned())
-    }
-}
-
-impl Decoder {
-    fn run_probes(&self, source: Box<dyn Source>, secrets: &mut dyn SecretProvider) -> Result<Results, Error> {
-        let mut reader = self.member.open(source, secrets)?;
-        let needs_no_secret = reader.is_open() && !reader.formats().iter().any(|format| format.can_encrypt());
-        if needs_no_secret && self.specs.iter().all(|spec| decompresses_itself(spec)) {
-            return Ok(Vec::new());
-        }
-
-        let path = &self.member.path;
-        let kind = classify(FileName::new(path).inside_layers(), reader.peek(HEAD_BYTES)?, ContentOrigin::Member);
-        let mut probes: Vec<Box<dyn Probe>> = Vec::new();
-        for spec in &self.specs {
-            let (limits, restore_time) = (reader.limits(), self.member.restore_time());
-            let input = ProbeInput { path, size: UNKNOWN_SIZE, settings: &spec.settings, limits, restore_time };
-            probes.push(with_own_digest(spec.kind, &input));
-        }
-        while let Some(chunk) = reader.take(CHUNK_BYTES)? {
-            for probe in &mut probes {
-                probe.update(&chunk.bytes);
-            }
-        }
-
-        // Nothing that was read inside a layer counts unless the layer is intact.
-        let layers = reader.close()?;
-        let errors = layers.all_findings().filter(|finding| finding.severity == Severity::Error);
-        let error = errors.min_by_key(|finding| finding.precedence());
-        let mut results = Vec::new();
-        for (spec, probe) in self.specs.iter().zip(probes) {
-            results.push(match error {
-                _ if needs_no_secret && decompresses_itself(spec) => None,
-                Some(error) => Some(of_layer_error(spec, error)),
-                None if kind != ContentKind::Tar && accepts_any_content(spec) => Some(ProbeResult::default()),
-                None if kind == ContentKind::Zip => Some(not_run(spec, "the member is a zip archive")),
-                None => Some(probe.finish()),
+            reader.wrap_layer(|layer| {
+                self.state().decoding = Decoding::Open(layer);
+                Box::new(BufferedSource::new(self.clone()))
             });
         }
-        Ok(results)
+    }
+
+    /// States the kind of the decoded content, and whether [`Self::add_dump_result`] will follow.
+    pub(super) fn set_kind(&self, kind: ContentKind, shares_dump_check: bool) {
+        let mut state = self.state();
+        (state.is_zip, state.shares_dump_check) = (kind == ContentKind::Zip, shares_dump_check);
+    }
+
+    pub(super) fn add_dump_result(&self, result: Option<Arc<ProbeResult>>) {
+        self.state().dump_result = result;
+    }
+
+    pub(super) fn fail(&self, reason: String) {
+        self.state().decoding = Decoding::Failed(reason);
+    }
+
+    /// Passes the rest of the content to the probes, and closes the layers.
+    pub(super) fn read_rest(&self) -> io::Result<Vec<LayerReport>> {
+        let mut state = self.state();
+        while state.next_chunk()?.is_some() {}
+        let decoding = std::mem::replace(&mut state.decoding, Decoding::NotNeeded);
+        state.decoding = match decoding {
+            Decoding::Open(layer) => {
+                layer.close().map_or_else(|error| Decoding::Failed(error.to_string()), Decoding::Closed)
+            }
+            other => other,
+        };
+        match &state.decoding {
+            Decoding::Closed(layers) => Ok(layers.clone()),
+            Decoding::Failed(reason) => Err(io::Error::other(reason.clone())),
+            _ => Ok(Vec::new()),
+        }
+    }
+
+    /// Returns the results that replace those for the stored bytes, each with its [`DecodingRequest::index`].
+    pub(super) fn into_results(self) -> Vec<(usize, ProbeResult)> {
+        let mut state = self.state();
+        let probes = std::mem::take(&mut state.probes);
+        probes
+            .into_iter()
+            .filter_map(|(request, probe)| Some((request.index, state.result(&request, probe)?)))
+            .collect()
+    }
+
+    fn state(&self) -> MutexGuard<'_, State> {
+        self.0.lock().unwrap_or_else(PoisonError::into_inner)
     }
 }
 
-/// The probe `archive` reports on the compression too, so it only needs help with encryption.
-fn decompresses_itself(spec: &ProbeSpec) -> bool {
-    spec.kind.name == "archive"
+impl ChunkStream for DecodedProbes {
+    fn next(&mut self) -> io::Result<Option<Bytes>> {
+        self.state().next_chunk()
+    }
 }
 
-fn accepts_any_content(spec: &ProbeSpec) -> bool {
-    decompresses_itself(spec) && spec.settings.get("content").is_some_and(|values| values == &["any"])
+impl Decoder for DecodedProbes {
+    fn finish(self) -> io::Result<Vec<LayerReport>> {
+        self.read_rest()
+    }
 }
+
+impl State {
+    fn next_chunk(&mut self) -> io::Result<Option<Bytes>> {
+        let Decoding::Open(layer) = &mut self.decoding else { return Ok(None) };
+        let Some(chunk) = layer.take(CHUNK_BYTES)? else { return Ok(None) };
+        for (_, probe) in &mut self.probes {
+            if !(self.shares_dump_check && probe.can_share_dump_check()) {
+                probe.update_shared(&chunk.bytes);
+            }
+        }
+        Ok(Some(chunk.bytes))
+    }
+
+    fn result(&self, request: &DecodingRequest, mut probe: Box<dyn Probe>) -> Option<ProbeResult> {
+        let spec = &request.spec;
+        let reports_layers = spec.kind.reports_layers;
+        let layers = match &self.decoding {
+            Decoding::Closed(layers) | Decoding::Refused(layers) => layers,
+            Decoding::NotNeeded if reports_layers => return None,
+            Decoding::NotNeeded => return Some(not_run(spec, ZIP_REASON)),
+            Decoding::Failed(reason) if reports_layers && !request.is_own => {
+                return Some(with_fault(&code::LIMIT_REACHED, format!("inner archive not read: {reason}")));
+            }
+            Decoding::Failed(reason) => return Some(not_run(spec, reason)),
+            Decoding::Open(_) => return Some(not_run(spec, "the member was not read to its end")),
+        };
+
+        // Nothing that was read inside a layer counts unless the layer is intact.
+        let is_refused = matches!(self.decoding, Decoding::Refused(_));
+        let needs_secret = is_refused || layers.iter().any(|layer| layer.format.can_encrypt());
+        let errors =
+            layers.iter().flat_map(|layer| &layer.findings).filter(|finding| finding.severity == Severity::Error);
+        if let Some(error) = errors.min_by_key(|finding| finding.precedence())
+            && (!reports_layers || (needs_secret && request.is_own))
+        {
+            return Some(of_layer_error(spec, error));
+        }
+        if self.is_zip && !reports_layers {
+            return Some(not_run(spec, ZIP_REASON));
+        }
+
+        let is_shared = self.shares_dump_check && probe.can_share_dump_check();
+        let dump_faults = self.dump_result.as_ref().filter(|_| is_shared).map(|result| &*result.unfiltered_faults);
+        if is_shared && dump_faults.is_none() && veritar_envelope::is_complete(layers) {
+            return Some(not_run(spec, "the dump was not read to its end"));
+        }
+        let dump_faults = dump_faults.or(is_shared.then_some(&[]));
+        probe.add_layers(ClosedLayers { reports: layers, has_content: !is_refused, dump_faults });
+        Some(probe.finish())
+    }
+}
+
+const ZIP_REASON: &str = "the member is a zip archive";
 
 fn of_layer_error(spec: &ProbeSpec, error: &Finding) -> ProbeResult {
-    match error.code.on_error {
-        OnError::Fail => with_fault(to_fault(error.clone())),
-        OnError::Inconclusive => not_run(spec, &error.message),
+    if error.code.on_error == OnError::Inconclusive {
+        return not_run(spec, &error.message);
     }
+    let mut result = ProbeResult::default();
+    result.push_fault(to_fault(error.clone()));
+    result
 }
 
 fn not_run(spec: &ProbeSpec, reason: &str) -> ProbeResult {
-    let message = format!("the probe {} could not run: {reason}", spec.kind.name);
-    with_fault(ContentFault { code: &code::PROBE_NOT_RUN, severity: None, message, offset: None })
+    with_fault(&code::PROBE_NOT_RUN, format!("the probe {} could not run: {reason}", spec.kind.name))
 }
 
-fn with_fault(fault: ContentFault) -> ProbeResult {
+fn with_fault(code: &'static code::Code, message: String) -> ProbeResult {
     let mut result = ProbeResult::default();
-    result.extend_faults([fault]);
+    result.push_fault(ContentFault { code, severity: None, message, offset: None });
     result
 }

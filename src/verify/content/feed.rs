@@ -9,8 +9,10 @@ use std::sync::mpsc::{Receiver, Sender, channel};
 
 use bytes::Bytes;
 use veritar_core::{KnownSecrets, Secret, SecretProvider, UsedSecret, to_usize};
-use veritar_io::{BufferedSource, CHUNK_BYTES, ChunkStream, JoinedThread, MemorySource, Source};
+use veritar_io::{BufferedSource, CHUNK_BYTES, ChunkStream, JoinedThread, MemorySource};
 
+use super::MemberResult;
+use super::inner_archive::{InnerArchive, not_read};
 use super::secrets::MemberSecrets;
 
 /// Members up to this size are collected in memory, because starting a thread would take longer than checking them.
@@ -19,31 +21,16 @@ const MAX_COLLECTED_BYTES: usize = 256 << 10;
 /// The number of chunks that may wait for the thread.
 const MAX_QUEUED_CHUNKS: usize = 8;
 
-/// Code that reads a member like a separate file.
-pub(super) trait MemberReader: Send + 'static {
-    type Output: Send + 'static;
-
-    fn read(&self, source: Box<dyn Source>, secrets: &mut dyn SecretProvider) -> Self::Output;
-
-    /// Like [`Self::read`], for a member that is in memory.
-    fn read_collected(&self, content: Bytes, secrets: &mut dyn SecretProvider) -> Self::Output {
-        self.read(Box::new(MemorySource::new(content)), secrets)
-    }
-
-    /// Returns the result for a member that could not be read.
-    fn not_read(reason: &str) -> Self::Output;
-}
-
-/// Receives the content of a member, and passes it to a [`MemberReader`].
-pub(super) enum Feed<R: MemberReader> {
-    Collecting(R, Vec<u8>),
-    Streaming(InnerThread<R>),
+/// Receives the content of a member, and verifies it.
+pub(super) enum Feed {
+    Collecting(InnerArchive, Vec<u8>),
+    Streaming(InnerThread),
     /// The thread could not be started.
     Failed(io::Error),
 }
 
-impl<R: MemberReader> Feed<R> {
-    pub(super) fn start(archive: R, size: u64) -> Self {
+impl Feed {
+    pub(super) fn start(archive: InnerArchive, size: u64) -> Self {
         let size = to_usize(size);
         if size <= MAX_COLLECTED_BYTES {
             return Self::Collecting(archive, Vec::with_capacity(size));
@@ -62,11 +49,14 @@ impl<R: MemberReader> Feed<R> {
         }
     }
 
-    pub(super) fn finish(self, secrets: &mut MemberSecrets<'_>) -> R::Output {
+    pub(super) fn finish(self, secrets: &mut MemberSecrets<'_>) -> MemberResult {
         match self {
-            Self::Collecting(archive, content) => archive.read_collected(content.into(), secrets),
+            Self::Collecting(archive, content) => {
+                let content = Bytes::from(content);
+                archive.verify(Box::new(MemorySource::new(content.clone())), Some(content), secrets)
+            }
             Self::Streaming(stream) => stream.finish(secrets),
-            Self::Failed(error) => R::not_read(&format!("failed to start a thread: {error}")),
+            Self::Failed(error) => not_read(&format!("failed to start a thread: {error}")),
         }
     }
 }
@@ -82,23 +72,23 @@ enum Event {
 }
 
 /// The outer thread's handle to the thread that verifies the inner archive.
-pub(super) struct InnerThread<R: MemberReader> {
+pub(super) struct InnerThread {
     chunks: Sender<Bytes>,
     /// The number of chunks that were sent and that the inner thread has not taken yet.
     queued: usize,
     /// The channel is closed when the thread ends.
     events: Receiver<Event>,
     /// This field is dropped last, because the thread may be waiting for a chunk or for the answer to an event.
-    thread: JoinedThread<R::Output>,
+    thread: JoinedThread<MemberResult>,
 }
 
-impl<R: MemberReader> InnerThread<R> {
-    fn start(archive: R) -> io::Result<Self> {
+impl InnerThread {
+    fn start(archive: InnerArchive) -> io::Result<Self> {
         let (chunks, queue) = channel();
         let (event_sender, events) = channel();
         let thread = JoinedThread::spawn("inner-archive", move || {
             let source = BufferedSource::new(Queue { chunks: queue, events: event_sender.clone() });
-            archive.read(Box::new(source), &mut OuterSecrets(event_sender))
+            archive.verify(Box::new(source), None, &mut OuterSecrets(event_sender))
         })?;
         Ok(Self { chunks, queued: 0, events, thread })
     }
@@ -118,7 +108,7 @@ impl<R: MemberReader> InnerThread<R> {
         self.queued += 1;
     }
 
-    fn finish(self, secrets: &mut MemberSecrets<'_>) -> R::Output {
+    fn finish(self, secrets: &mut MemberSecrets<'_>) -> MemberResult {
         drop(self.chunks);
         for event in self.events {
             match event {
@@ -127,7 +117,7 @@ impl<R: MemberReader> InnerThread<R> {
                 Event::Used(used) => secrets.note_used(used),
             }
         }
-        self.thread.join().unwrap_or_else(|error| R::not_read(&error.to_string()))
+        self.thread.join().unwrap_or_else(|error| not_read(&error.to_string()))
     }
 }
 

@@ -16,11 +16,11 @@ use veritar_core::{
 };
 use veritar_envelope::TrustPolicy;
 use veritar_history::{Unreadable, suggests_data_loss};
-use veritar_io::{CHUNK_BYTES, MemorySource, Source};
+use veritar_io::{CHUNK_BYTES, Source};
 use veritar_probe::ContentFault;
 use veritar_rule::{ARCHIVE_ONLY, RuleSelection, built_in_rules, find_built_in};
 
-use super::feed::MemberReader;
+use super::decoded_probes::DecodedProbes;
 use super::no_backup::{self, ZeroRun};
 use super::{ContentCounts, MemberResult, databases};
 use crate::archive::Archive;
@@ -87,6 +87,10 @@ impl InnerOptions {
         Self { base, may_open, has_no_rules, outer_encryption, with_rules: OnceLock::new() }
     }
 
+    fn checks_all_content(&self) -> bool {
+        self.may_open && self.base.judged_content.globs() == (&[], &[])
+    }
+
     /// Returns the options for an inner archive with members. They use the built-in rule sets, because any rule sets
     /// that the user named describe the outer archive.
     fn for_container(&self) -> &VerifyOptions {
@@ -98,9 +102,19 @@ impl InnerOptions {
     }
 }
 
+/// The reason why a member is opened.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(super) enum Task {
+    Verify,
+    /// Only its probes need the content.
+    Decode,
+}
+
 /// A member to verify.
 pub(super) struct InnerArchive {
     pub(super) path: Vec<u8>,
+    pub(super) task: Task,
+    pub(super) probes: Option<DecodedProbes>,
     /// The kind of the member according to its first bytes, before any layer is removed.
     pub(super) kind: ContentKind,
     pub(super) options: Arc<InnerOptions>,
@@ -117,25 +131,9 @@ pub(super) struct InnerArchive {
     pub(super) sqlite_log_bytes: u64,
 }
 
-impl MemberReader for InnerArchive {
-    type Output = MemberResult;
-
-    fn not_read(reason: &str) -> MemberResult {
-        not_read(reason)
-    }
-
-    fn read(&self, source: Box<dyn Source>, secrets: &mut dyn SecretProvider) -> MemberResult {
-        self.verify(source, None, secrets)
-    }
-
-    fn read_collected(&self, content: Bytes, secrets: &mut dyn SecretProvider) -> MemberResult {
-        self.verify(Box::new(MemorySource::new(content.clone())), Some(content), secrets)
-    }
-}
-
 impl InnerArchive {
     /// Verifies the member, whose bytes come from `source`. If they are also `collected`, they can be read again.
-    fn verify(
+    pub(super) fn verify(
         &self,
         source: Box<dyn Source>,
         collected: Option<Bytes>,
@@ -146,11 +144,13 @@ impl InnerArchive {
             ContentKind::PossibleLayer => self.try_verify(source, collected, &mut KnownSecrets::default()),
             _ => self.try_verify(source, collected, secrets),
         };
+        if let Some(probes) = &self.probes {
+            let error = result.as_ref().err().map(Error::to_string);
+            if let Some(reason) = error.or_else(|| Some(probes.read_rest().err()?.to_string())) {
+                probes.fail(reason);
+            }
+        }
         result.unwrap_or_else(|error| not_read(&error.to_string()))
-    }
-
-    pub(super) fn restore_time(&self) -> Option<i64> {
-        self.options.base.read.effective_restore_time()
     }
 
     /// Opens the layers of the member.
@@ -178,11 +178,21 @@ impl InnerArchive {
         secrets: &mut dyn SecretProvider,
     ) -> Result<MemberResult, Error> {
         let mut reader = self.open(source, secrets)?;
+        if let Some(probes) = &self.probes {
+            probes.attach(&mut reader);
+        }
         let name = FileName::new(&self.path);
         let name = if reader.formats().is_empty() { name } else { name.inside_layers() };
         let is_decrypted = reader.formats().iter().any(|format| format.can_encrypt());
         let head = reader.peek(HEAD_BYTES)?;
         let kind = classify(name, head, ContentOrigin::Member);
+        if let Some(probes) = &self.probes {
+            let is_scanned = self.task == Task::Verify && self.options.checks_all_content() && !is_decrypted;
+            probes.set_kind(kind, is_scanned && kind == ContentKind::File(SingleFile::SqlDump) && !head.contains(&0));
+        }
+        if self.task == Task::Decode {
+            return Ok(MemberResult::default());
+        }
         let is_checked_script =
             kind == ContentKind::Script && treatment(kind, name.promise(), ContentOrigin::Member) == Treatment::Check;
         let kind = if is_checked_script { ContentKind::File(SingleFile::SqlDump) } else { kind };
@@ -279,6 +289,9 @@ impl InnerArchive {
         let evaluator = read.verified.as_mut().and_then(|verified| verified.evaluator.as_mut());
         if let (Some(second_pass), Some(evaluator)) = (second_pass, evaluator) {
             second_pass.run_if_needed(evaluator.files(), &options.read)?;
+        }
+        if let (Some(probes), Some(verified)) = (&self.probes, &mut read.verified) {
+            probes.add_dump_result(verified.only_file_result.take());
         }
         let survey = read.verified.as_ref().and_then(|verified| verified.survey.as_ref());
         let required =

@@ -276,6 +276,10 @@ impl Source for HashedSource {
         self.source.is_in_memory()
     }
 
+    fn shared_bytes(&self) -> Option<Bytes> {
+        self.source.shared_bytes()
+    }
+
     fn reads_ahead(&self) -> bool {
         self.source.reads_ahead()
     }

@@ -90,6 +90,9 @@ pub struct ExtractOptions {
     /// Present if the objects of a cluster are extracted in place of the members.
     #[doc(hidden)]
     pub objects: Option<ObjectQuery>,
+    /// Whether a bare name in `paths` also selects the only file with that name. See [`ExtractError::WrongGuess`].
+    #[doc(hidden)]
+    pub guesses_names: bool,
 }
 
 impl Default for ExtractOptions {
@@ -110,7 +113,14 @@ impl Default for ExtractOptions {
             charset: None,
             inside: Vec::new(),
             objects: None,
+            guesses_names: false,
         }
+    }
+}
+
+impl ExtractOptions {
+    fn selects_all(&self) -> bool {
+        self.paths.is_empty() && self.members.globs() == (&[], &[])
     }
 }
 
@@ -130,6 +140,9 @@ pub struct Extraction {
     /// Whether the file system of the target cannot hold a member.
     #[doc(hidden)]
     pub is_target_unfit: bool,
+    /// The members that were selected by their file names.
+    #[doc(hidden)]
+    pub guessed_paths: Vec<Vec<u8>>,
 }
 
 impl Extraction {
@@ -171,6 +184,10 @@ pub enum ExtractError {
     #[doc(hidden)]
     #[error("{0}")]
     Selection(String),
+    /// The extraction must be repeated without [`ExtractOptions::guesses_names`].
+    #[doc(hidden)]
+    #[error("several members have one of the names")]
+    WrongGuess,
     /// [`ExtractOptions::stop`] was set.
     #[error("cancelled")]
     Cancelled,
@@ -423,14 +440,16 @@ impl<'a> ExtractionJob<'a> {
             outcome.verdict = Verdict::Inconclusive;
         }
         outcome.outer = outer;
-        Ok(Pass { extraction: Extraction { extracted: None, outcome, increments: Vec::new(), is_target_unfit }, tree })
+        let extraction =
+            Extraction { extracted: None, outcome, increments: Vec::new(), is_target_unfit, guessed_paths: Vec::new() };
+        Ok(Pass { extraction, tree })
     }
 
     /// Whether all of one local file is extracted. Hashing its members would take longer than writing them, while a
     /// second read is cheap.
     fn is_whole_local_file(&self, archive: &Archive) -> bool {
-        let ExtractOptions { paths, members, inside, increments, .. } = self.options;
-        let is_whole = paths.is_empty() && members.globs() == (&[], &[]) && inside.is_empty() && increments.is_empty();
+        let ExtractOptions { inside, increments, .. } = self.options;
+        let is_whole = self.options.selects_all() && inside.is_empty() && increments.is_empty();
         is_whole && archive.location.as_ref().is_some_and(|path| path.file().is_some())
     }
 
@@ -475,6 +494,7 @@ impl<'a> ExtractionJob<'a> {
         counts.links -= originals;
         counts.entries = counts.entries.saturating_sub(unpacked.unwritten_files + originals);
 
+        extraction.guessed_paths = placement.selection.guessed_paths().map(<[u8]>::to_vec).collect();
         extraction.is_target_unfit = unpacked.refused.first().is_some_and(|member| member.reason.is_due_to_target());
         let outcome = &mut extraction.outcome;
         let mut errors = findings::refusals(&unpacked, self.policy);

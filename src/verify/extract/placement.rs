@@ -11,6 +11,7 @@ use veritar_core::{Entry, EntryKind, Finding, Location, clipped_path, code, coun
 use super::ExtractOptions;
 use super::chain::Chain;
 use super::selection::Selection;
+use crate::query::typed_name::WrongGuess;
 
 /// The memory that is charged for a remembered path, in addition to its length.
 const PATH_BYTES: usize = 96;
@@ -45,7 +46,7 @@ pub(super) struct Destination {
 pub(super) struct Placement<'a> {
     pub(super) staging: &'a Staging,
     pub(super) options: &'a ExtractOptions,
-    selection: Selection,
+    pub(super) selection: Selection,
     pub(super) chain: Option<Chain>,
     originals: Originals,
     /// The originals that this pass has missed, and the first hard link that needed one.
@@ -76,7 +77,7 @@ impl<'a> Placement<'a> {
         Self {
             staging,
             options,
-            selection: Selection::new(&options.paths, options.members.clone()),
+            selection: Selection::new(options),
             chain: (!options.increments.is_empty()).then(Chain::default),
             originals,
             missed_originals: HashSet::new(),
@@ -89,6 +90,14 @@ impl<'a> Placement<'a> {
             first_collision: None,
             new_bytes: 0,
         }
+    }
+
+    /// Shows the next member to the guesses, before it is placed.
+    pub(super) fn guess(&mut self, entry: &Entry<'_>) -> Result<(), WrongGuess> {
+        if !self.options.guesses_names {
+            return Ok(());
+        }
+        self.selection.guess(&normalized(&self.decoded(entry.path)), entry.kind)
     }
 
     /// Returns the place of the next member, or `None` if it is not written.
@@ -188,6 +197,9 @@ impl<'a> Placement<'a> {
     }
 
     fn place_of_original(&self, stored: &[u8]) -> Option<Vec<u8>> {
+        if self.originals.0.is_empty() {
+            return None;
+        }
         self.originals.0.get(&self.key(stored)).map(|number| self.staging.path_outside_tree(*number))
     }
 

@@ -211,7 +211,13 @@ fn copy_single_file<'a>(
     let mut outcome = ReadArchive { is_for_extraction: true, ..ReadArchive::default() }.conclude(&job.verify_options());
     archive_name.clone_into(&mut outcome.source);
     Ok(Pass {
-        extraction: Extraction { extracted: None, outcome, increments: Vec::new(), is_target_unfit: false },
+        extraction: Extraction {
+            extracted: None,
+            outcome,
+            increments: Vec::new(),
+            is_target_unfit: false,
+            guessed_paths: Vec::new(),
+        },
         tree: Some(tree),
     })
 }

@@ -1,13 +1,15 @@
 //! Decides which members the paths of an extraction select, and notices paths that select nothing.
 
-use std::collections::HashMap;
+use std::collections::{BTreeSet, HashMap};
 
 use veritar_core::{
-    ClusterStore, Finding, Location, code, composed, escaped_message, escaped_short, normalized, unescaped,
+    ClusterStore, EntryKind, Finding, Location, code, composed, escaped_message, escaped_short, normalized, unescaped,
 };
 
+use super::ExtractOptions;
 use crate::compare::members::PathFilter;
 use crate::query::similar_paths::SimilarPaths;
+use crate::query::typed_name::{NameCandidates, NameGuess, WrongGuess};
 
 /// Suggestions are only collected for this many paths, because each costs time for every member.
 const MAX_SUGGESTED_PATHS: usize = 8;
@@ -20,8 +22,12 @@ pub(super) struct Selection {
     requests: Vec<RequestedPath>,
     /// The indexes of the requests for each literal path. A script may pass thousands of paths.
     literals: HashMap<Vec<u8>, Vec<usize>>,
+    /// Most prefixes of a path have none of these lengths, and need not be hashed.
+    literal_lengths: BTreeSet<usize>,
     /// The indexes of the requests that are also patterns.
     patterns: Vec<(usize, PathFilter)>,
+    /// The indexes of the requests that may be file names.
+    guesses: Vec<(usize, NameGuess)>,
 }
 
 struct RequestedPath {
@@ -31,18 +37,56 @@ struct RequestedPath {
 }
 
 impl Selection {
-    pub(super) fn new(paths: &[Vec<u8>], filter: PathFilter) -> Self {
-        let mut selection = Self { filter, requests: Vec::new(), literals: HashMap::new(), patterns: Vec::new() };
+    pub(super) fn new(options: &ExtractOptions) -> Self {
+        let (paths, filter) = (&options.paths, options.members.clone());
+        let guesses_names = options.guesses_names && paths.len() <= NameCandidates::MAX_NAMES;
+        let mut selection = Self {
+            filter,
+            requests: Vec::new(),
+            literals: HashMap::new(),
+            literal_lengths: BTreeSet::new(),
+            patterns: Vec::new(),
+            guesses: Vec::new(),
+        };
         for (index, typed) in paths.iter().enumerate() {
             // A path may have been copied from a listing, which escapes unusual characters.
             for spelling in std::iter::once(typed.clone()).chain(unescaped(typed)) {
-                selection.literals.entry(composed(&normalized(&spelling)).into_owned()).or_default().push(index);
+                selection.add_literal(&normalized(&spelling), index);
             }
-            selection.patterns.extend(as_pattern(typed).map(|pattern| (index, pattern)));
+            if let Some(pattern) = as_pattern(typed) {
+                selection.patterns.push((index, pattern));
+            } else if guesses_names {
+                selection.guesses.extend(NameGuess::new(typed).map(|guess| (index, guess)));
+            }
             let similar = (index < MAX_SUGGESTED_PATHS).then(|| SimilarPaths::new(typed));
             selection.requests.push(RequestedPath { typed: typed.clone(), has_matched: false, similar });
         }
         selection
+    }
+
+    /// Selects the member with the normalised `path` if it is the first file with a typed name.
+    pub(super) fn guess(&mut self, path: &[u8], kind: EntryKind) -> Result<(), WrongGuess> {
+        let mut guessed = Vec::new();
+        for (index, guess) in &mut self.guesses {
+            if guess.add(path, kind)? && !self.requests[*index].has_matched {
+                guessed.push(*index);
+            }
+        }
+        for index in guessed {
+            self.add_literal(path, index);
+        }
+        Ok(())
+    }
+
+    fn add_literal(&mut self, path: &[u8], request: usize) {
+        let path = composed(path).into_owned();
+        self.literal_lengths.insert(path.len());
+        self.literals.entry(path).or_default().push(request);
+    }
+
+    pub(super) fn guessed_paths(&self) -> impl Iterator<Item = &[u8]> {
+        let used = self.guesses.iter().filter_map(|(index, guess)| Some((index, guess.path()?)));
+        used.filter(|(index, path)| self.matching_requests(path).contains(index)).map(|(_, path)| path)
     }
 
     /// Whether the member with the normalised `path` is selected.
@@ -71,6 +115,7 @@ impl Selection {
         let path = composed(path);
         // The empty prefix stands for `.`, which selects everything.
         let prefix_ends = [0].into_iter().chain(memchr::memchr_iter(b'/', &path)).chain([path.len()]);
+        let prefix_ends = prefix_ends.filter(|end| self.literal_lengths.contains(end));
         let by_literal = prefix_ends.filter_map(|end| self.literals.get(&path[..end])).flatten().copied();
         let by_pattern = self.patterns.iter().filter(|(_, pattern)| pattern.matches(&path)).map(|(index, _)| *index);
         by_literal.chain(by_pattern).collect()

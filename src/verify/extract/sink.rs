@@ -97,6 +97,7 @@ impl<'a> Tree<'a> {
     /// Begins to write `entry`. Returns false if it is not selected, or is refused.
     pub(super) fn add(&mut self, entry: &Entry<'_>) -> Result<bool, ExtractError> {
         self.check_stop()?;
+        self.placement.guess(entry).map_err(|_| ExtractError::WrongGuess)?;
         let destination = self.placement.place(entry);
         self.unpacker.hold(self.placement.take_new_bytes())?;
         let Some(destination) = destination else {
@@ -171,6 +172,7 @@ pub(super) fn read<'a>(
         is_single_file: reader.is_single_file(),
         single_file_name: name_of_single_file(file_name.as_deref()),
         policy: job.policy,
+        skips_unselected: reader.is_zip() && !job.options.selects_all(),
         has_unknown_content: reader.has_unknown_content(),
         tar_type: None,
         is_written: false,
@@ -188,6 +190,8 @@ struct Extractor<'r, 'a> {
     error: &'r mut Option<ExtractError>,
     verifier: SelectionVerifier<'r>,
     policy: Policy,
+    /// Whether the content of the members that are not needed is left unread.
+    skips_unselected: bool,
     has_unknown_content: bool,
     is_single_file: bool,
     single_file_name: Option<&'r [u8]>,
@@ -227,11 +231,15 @@ impl Sink for Extractor<'_, '_> {
             return MemberAction::Stop;
         }
 
-        self.verifier.entry(entry, self.is_written && !self.has_unknown_content);
+        let is_needed = self.verifier.entry(entry, self.is_written && !self.has_unknown_content);
         // The content of a directory in an incremental archive is a listing, which is not written.
         self.is_written &= entry.kind.is_file();
-        // Other members are read too, so that a request to stop is noticed during a large one.
-        MemberAction::Read
+        // The other members of a tar are read too, so that a request to stop is noticed during a large one.
+        if self.skips_unselected && !is_needed { MemberAction::Skip } else { MemberAction::Read }
+    }
+
+    fn checks_skipped_members(&self) -> bool {
+        !self.skips_unselected
     }
 
     fn data(&mut self, chunk: &Chunk) -> ControlFlow<()> {

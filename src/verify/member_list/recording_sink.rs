@@ -44,6 +44,11 @@ impl<S> RecordingSink<S> {
 
 #[deny(clippy::missing_trait_methods)]
 impl<S: Sink> Sink for RecordingSink<S> {
+    /// A stored list stands for an archive whose members have all been checked.
+    fn checks_skipped_members(&self) -> bool {
+        true
+    }
+
     fn tar_type(&mut self, tar_type: u8) {
         self.inner.tar_type(tar_type);
     }

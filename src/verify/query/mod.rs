@@ -3,4 +3,5 @@
 pub(crate) mod member_content;
 pub(crate) mod members;
 pub(crate) mod similar_paths;
+pub(crate) mod typed_name;
 pub(crate) mod unchanged;

@@ -37,7 +37,7 @@ impl SimilarPaths {
         }
         let paths = if base_name(path).eq_ignore_ascii_case(&self.name) {
             &mut self.with_same_name
-        } else if path.windows(self.name.len()).any(|part| part.eq_ignore_ascii_case(&self.name)) {
+        } else if self.is_name_in(path) {
             &mut self.containing_name
         } else if self.may_be_misspelling_of(base_name(path)) {
             &mut self.with_other_spelling
@@ -49,6 +49,14 @@ impl SimilarPaths {
         if paths.len() < MAX_SHOWN {
             paths.push(path.to_vec());
         }
+    }
+
+    fn is_name_in(&self, path: &[u8]) -> bool {
+        let Some(first) = self.name.first() else { return false };
+        let mut starts = memchr::memchr2_iter(*first, first.to_ascii_uppercase(), path);
+        starts.any(|start| {
+            path.get(start..start + self.name.len()).is_some_and(|part| part.eq_ignore_ascii_case(&self.name))
+        })
     }
 
     fn may_be_misspelling_of(&self, name: &[u8]) -> bool {

@@ -26,6 +26,10 @@ impl<'a, S> WithUnchanged<'a, S> {
 
 #[deny(clippy::missing_trait_methods)]
 impl<S: Sink> Sink for WithUnchanged<'_, S> {
+    fn checks_skipped_members(&self) -> bool {
+        self.sink.checks_skipped_members()
+    }
+
     fn entry(&mut self, entry: &Entry<'_>) -> MemberAction {
         if entry.kind == EntryKind::Directory {
             clipped_path(entry.path).clone_into(&mut self.directory);

@@ -207,6 +207,10 @@ impl<S: Sink> Sink for CheckedSink<'_, S> {
         self.sink.segment(segment);
     }
 
+    fn checks_skipped_members(&self) -> bool {
+        self.sink.checks_skipped_members()
+    }
+
     /// The checks need every byte.
     fn skip_hole(&mut self) -> bool {
         false

@@ -50,6 +50,10 @@ impl Sink for FindingCollector<'_> {
         self.sink.excess(chunk)
     }
 
+    fn checks_skipped_members(&self) -> bool {
+        self.sink.checks_skipped_members()
+    }
+
     fn skip_hole(&mut self) -> bool {
         self.sink.skip_hole()
     }

@@ -25,8 +25,8 @@ use veritar_core::{
     sort_by_location,
 };
 use veritar_envelope::{
-    Format, Layer, LayerStack, SalvagedArchive, Undone, Unwrapped, find_headers, open_in_parallel, open_layers,
-    open_salvaged,
+    Format, Layer, LayerReport, LayerStack, SalvagedArchive, Undone, Unwrapped, find_headers, open_in_parallel,
+    open_layers, open_salvaged,
 };
 use veritar_io::{Chunk, MemorySource, Scratch};
 
@@ -374,6 +374,16 @@ impl ArchiveReader {
             self.outcome.layers = stack.layer.close().map_err(|error| self.input_error(error))?;
         }
         Ok(Unsettled::new(self.finish(), ()).settle().outcome)
+    }
+
+    /// Returns the reports of the layers if one of them could not be opened.
+    pub(crate) fn unopened_layers(&self) -> Option<&[LayerReport]> {
+        self.stack.is_none().then_some(&self.outcome.layers)
+    }
+
+    /// Replaces the innermost layer by one that passes on its content.
+    pub(crate) fn wrap_layer(&mut self, wrap: impl FnOnce(Box<dyn Layer>) -> Box<dyn Layer>) {
+        self.stack = self.stack.take().map(|stack| LayerStack { layer: wrap(stack.layer), ..stack });
     }
 
     pub(crate) fn input_error(&self, error: io::Error) -> Error {

@@ -38,6 +38,10 @@ impl ArchiveReader {
         Ok(())
     }
 
+    pub(crate) fn is_zip(&self) -> bool {
+        self.kind == ContentKind::Zip
+    }
+
     /// Whether the content is a zip archive that is known to have an encrypted member.
     #[doc(hidden)]
     pub fn has_encrypted_zip(&self) -> bool {

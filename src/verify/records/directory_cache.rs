@@ -10,7 +10,7 @@ use std::path::{Path, PathBuf};
 use std::sync::{Arc, Mutex, PoisonError};
 use std::time::{Duration, Instant, SystemTime};
 
-use veritar_io::{ArchivePath, directory_of, file_version};
+use veritar_io::{ArchivePath, directory_of, file_version, resolved_directory};
 
 use crate::compare::{ChecksumList, ChecksumScope};
 use crate::records::free_lists::{FreeLists, KnownLists};
@@ -196,7 +196,7 @@ pub(super) fn directory_time(archive: &ArchivePath) -> Option<SystemTime> {
 pub(super) fn directory_key(archive: &ArchivePath) -> PathBuf {
     // The same directory can be given as a relative and as an absolute path.
     if let Some(path) = archive.file()
-        && let Ok(directory) = directory_of(path).canonicalize()
+        && let Some(directory) = resolved_directory(directory_of(path))
     {
         return directory;
     }

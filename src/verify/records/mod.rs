@@ -295,7 +295,7 @@ fn remove_needless_algorithms(records: &mut Vec<Record>) {
 fn remove_duplicate_files(files: &mut Vec<(ArchivePath, RecordKind)>) {
     let mut seen = Vec::new();
     files.retain(|(path, _)| {
-        let file = path.file().map(|path| path.canonicalize().unwrap_or_else(|_| path.to_owned()));
+        let file = path.file().map(|path| resolved_file(path).unwrap_or_else(|| path.to_owned()));
         let is_new = !seen.contains(&file);
         seen.push(file);
         is_new
@@ -304,13 +304,17 @@ fn remove_duplicate_files(files: &mut Vec<(ArchivePath, RecordKind)>) {
 
 /// Resolves the symbolic links in the directory part of `path`. The file itself need not exist.
 pub fn resolved_path(path: &Path) -> Option<PathBuf> {
-    let directory = directory_of(path);
-    Some(directory.canonicalize().ok()?.join(path.file_name()?))
+    Some(veritar_io::resolved_directory(directory_of(path))?.join(path.file_name()?))
+}
+
+/// Resolves all symbolic links in the path of an existing file.
+fn resolved_file(path: &Path) -> Option<PathBuf> {
+    if path.symlink_metadata().ok()?.is_file() { resolved_path(path) } else { path.canonicalize().ok() }
 }
 
 /// Returns the absolute paths of a file: as typed, with its directory resolved, and with all links resolved.
 pub fn absolute_paths(file: &Path) -> Vec<PathBuf> {
-    [std::path::absolute(file).ok(), resolved_path(file), file.canonicalize().ok()].into_iter().flatten().collect()
+    [std::path::absolute(file).ok(), resolved_path(file), resolved_file(file)].into_iter().flatten().collect()
 }
 
 /// Returns the file that `file` leads to, if it is a symbolic link.

@@ -55,7 +55,7 @@ impl Part {
     }
 
     fn next_to(sibling: &ArchivePath, name: &PartName) -> Option<Self> {
-        Self::at(&sibling.with_file_name(&name.name())?)
+        Self::at(&sibling.with_file_name(&name.name()).filter(|path| !sibling.is_known_to_lack(path))?)
     }
 
     pub(crate) fn name(&self) -> &str {

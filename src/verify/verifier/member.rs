@@ -10,7 +10,7 @@ use super::Verifier;
 use super::contents::ContentNeed;
 use super::early_files::Pass;
 use super::queued::{ProbedMember, QueuedMember};
-use crate::content::Head;
+use crate::content::{DecodingRequest, Head};
 use crate::duplicity::DELETED;
 use crate::verdict::census::CountedFile;
 
@@ -171,7 +171,13 @@ impl Verifier<'_> {
             }),
         );
         self.content_check.keep_decoded_start(self.probes.wanted_decoded_bytes());
-        self.content_check.begin_probes(entry.path, size, requests);
+        let decoding = requests.iter().enumerate().filter(|(_, request)| request.needs_decoding());
+        let decoding = decoding.map(|(index, request)| DecodingRequest {
+            index,
+            spec: request.spec().clone(),
+            is_own: request.is_own(),
+        });
+        self.content_check.begin_probes(entry.path, size, decoding.collect(), self.probes.expected_checksums());
         self.evaluator.begin_probes(entry, requests);
     }
 
@@ -281,8 +287,9 @@ impl Verifier<'_> {
     /// Passes the results of the running probes to all but the rules, which get them from the queue.
     fn end_probes(&mut self, is_complete: bool) {
         let CurrentMember { requests, path, offset, queued, .. } = &mut self.current;
-        let mut results: Vec<_> = std::mem::take(requests).into_iter().zip(self.probes.end(is_complete)).collect();
-        self.content_check.end_probes(&mut results);
+        let mut results = self.probes.end(is_complete);
+        self.content_check.end_probes(is_complete, &mut results);
+        let results: Vec<_> = std::mem::take(requests).into_iter().zip(results).collect();
         let verified = &mut self.verified;
         verified.facts.census.add_row(path, results.iter().map(|(_, result)| result));
         for (_, result) in &results {

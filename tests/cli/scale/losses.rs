@@ -157,6 +157,9 @@ fn a_database_that_an_earlier_release_did_not_watch_keeps_its_last_copy() {
     };
     let mut receipts = [back_up(&[]), back_up(&[110])];
     for receipt in &mut receipts {
+        // Earlier releases do not pack so few items.
+        let packed = receipt["baseline"].as_object_mut().unwrap().remove("packed_items").unwrap();
+        receipt["baseline"]["items"] = shell.lines(&format!("echo {packed} | base64 -d | gzip -d")).remove(0);
         receipt["baseline"]["losses"] = serde_json::json!([]);
         receipt["baseline"]["items"].as_object_mut().unwrap().retain(|name, item| {
             item.as_object_mut().unwrap().remove("name_hash");

@@ -7,12 +7,12 @@ use support::launch::tool;
 use support::{by_tier, corpus, options, program, whole};
 use veritar_core::code::Severity;
 use veritar_core::{KnownSecrets, Limits};
-use veritar_probe::{Probe, ProbeInput, ProbeResult, ProbeSettings, find_probe};
+use veritar_probe::{ProbeResult, ProbeSettings, ProbeSpec, find_probe};
 use veritar_rule::RuleSelection;
 use veritar_testkit::products::{self, pack};
 use veritar_testkit::tarball::Tarball;
 use veritar_testkit::{gzip, mangled};
-use veritar_verify::{Archive, verify};
+use veritar_verify::{Archive, MemberProbes, ReadOptions, verify};
 
 use super::{codes, run_probe};
 
@@ -184,30 +184,30 @@ fn encrypted_archives_are_not_opened() {
     assert_eq!(result.facts(), []);
 }
 
-fn start(limits: &Limits, settings: &ProbeSettings, size: u64) -> Box<dyn Probe> {
-    (find_probe("archive").unwrap().start)(&ProbeInput { path: b"x", size, settings, limits, restore_time: None })
+/// Passes the first `length` bytes of `content` to the probe. It has a result only if that is all.
+fn run_with(limits: &Limits, content: &[u8], length: usize) -> Option<ProbeResult> {
+    let (mut options, mut secrets) = (ReadOptions::default(), KnownSecrets::default());
+    options.limits = limits.clone();
+    let spec = ProbeSpec { kind: find_probe("archive").unwrap(), settings: ProbeSettings::new(), max_severity: None };
+    let mut probes = MemberProbes::new(&options, &mut secrets);
+    probes.begin(b"x", content.len() as u64, &[spec.into()]);
+    content[..length].chunks(7_777).for_each(|piece| probes.data(piece));
+    probes.end(length == content.len()).pop()
 }
 
 #[test]
 fn dropping_the_probe_does_not_block() {
     let big = gzip(&Tarball::default().file("big", &mangled::random(9 << 20, 3)).end());
-    let (limits, settings) = (Limits::default(), ProbeSettings::new());
-    for length in [0, 1, 300_000, big.len()] {
-        let mut probe = start(&limits, &settings, big.len() as u64);
-        probe.update(&big[..length]);
-        drop(probe);
+    for length in [0, 1, 300_000, big.len() - 1] {
+        assert!(run_with(&Limits::default(), &big, length).is_none());
     }
     // A thread that stops early does not block the caller.
     let mut tight = Limits::default();
     tight.set("output-bytes", 1000).unwrap();
-    let mut probe = start(&tight, &settings, big.len() as u64);
-    big.chunks(7_777).for_each(|piece| probe.update(piece));
-    assert!(codes(&probe.finish()).contains(&"limit/reached"));
+    assert!(codes(&run_with(&tight, &big, big.len()).unwrap()).contains(&"limit/reached"));
     let mut none = Limits::default();
     none.set("nested-archives", 0).unwrap();
-    let mut probe = start(&none, &settings, big.len() as u64);
-    big.chunks(7_777).for_each(|piece| probe.update(piece));
-    assert_eq!(codes(&probe.finish()), ["limit/reached"]);
+    assert_eq!(codes(&run_with(&none, &big, big.len()).unwrap()), ["limit/reached"]);
 }
 
 #[test]

@@ -43,9 +43,12 @@ mod swarm_state;
 mod swarm_state_live;
 mod text;
 
+use std::sync::Arc;
+
 use support::by_tier;
-use veritar_core::Limits;
-use veritar_probe::{ProbeInput, ProbeResult, ProbeSettings, find_probe};
+use veritar_core::KnownSecrets;
+use veritar_probe::{ProbeResult, ProbeSettings, ProbeSpec, find_probe};
+use veritar_verify::{MemberProbes, ReadOptions};
 
 /// Runs the probe `name` on `content`, whole and cut into pieces, which must give the same result.
 pub fn run_probe(
@@ -55,14 +58,15 @@ pub fn run_probe(
     settings: &ProbeSettings,
     restore_time: Option<i64>,
 ) -> ProbeResult {
-    let limits = Limits::default();
-    let kind = find_probe(name).unwrap();
+    let mut options = ReadOptions::default();
+    (options.now, options.restore_time) = (None, restore_time);
+    let spec = Arc::new(ProbeSpec { kind: find_probe(name).unwrap(), settings: settings.clone(), max_severity: None });
     let run = |piece_bytes: usize| {
-        let size = content.len() as u64;
-        let input = ProbeInput { path: path.as_bytes(), size, settings, limits: &limits, restore_time };
-        let mut probe = (kind.start)(&input);
-        content.chunks(piece_bytes).for_each(|piece| probe.update(piece));
-        probe.finish()
+        let mut secrets = KnownSecrets::default();
+        let mut probes = MemberProbes::new(&options, &mut secrets);
+        probes.begin(path.as_bytes(), content.len() as u64, std::slice::from_ref(&spec));
+        content.chunks(piece_bytes).for_each(|piece| probes.data(piece));
+        probes.end(true).remove(0)
     };
     let whole = run(content.len().max(1));
     // Tiny pieces of large content take long, so they are only tried at night.

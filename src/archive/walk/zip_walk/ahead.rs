@@ -4,11 +4,14 @@
 //! so the result does not depend on them.
 
 use std::collections::VecDeque;
+use std::hint::black_box;
+use std::sync::Arc;
 use std::sync::mpsc::{Receiver, channel};
 
 use bytes::Bytes;
 use veritar_core::{to_u64, to_usize};
 use veritar_envelope::{InflatedZipMember, ZipInflater, ZipMethod};
+use veritar_io::JoinedThread;
 
 use crate::walk::workers::WorkerPool;
 use crate::zip::{CentralEntry, Directory, EntryPlace, Record};
@@ -24,6 +27,9 @@ const MEMBER_OVERHEAD_BYTES: u64 = 512;
 
 /// No job is started while the unread jobs have this much input and content.
 const MAX_QUEUED_BYTES: u64 = 32 << 20;
+
+/// After a skipped member, the queue may grow by this many bytes for each compressed byte that the walk reads.
+const GROWTH: u64 = 8;
 
 /// The results of a job, each with the offset of the compressed data.
 type Results = VecDeque<(u64, Option<InflatedZipMember>)>;
@@ -42,6 +48,10 @@ pub(super) struct InflateAhead<'a> {
     /// The end of the last data that was given to a job. Entries before it overlap, and are left out.
     queued_end: u64,
     queued_bytes: u64,
+    /// It is below [`MAX_QUEUED_BYTES`] if the walk has recently skipped a member.
+    max_queued_bytes: u64,
+    /// The position of the latest member that the walk has read since it skipped one.
+    previous_position: Option<u64>,
     batches: VecDeque<Batch>,
     ready: Results,
 }
@@ -54,14 +64,24 @@ impl<'a> InflateAhead<'a> {
             entries: &directory.entries,
             queued_end: 0,
             queued_bytes: 0,
+            max_queued_bytes: MAX_QUEUED_BYTES,
+            previous_position: None,
             batches: VecDeque::new(),
             ready: Results::new(),
         })
     }
 
+    /// Starts no further jobs until the walk has read several members in a row, because it may skip the next ones too.
+    pub(super) fn slow_down(&mut self) {
+        (self.max_queued_bytes, self.previous_position) = (0, None);
+    }
+
     /// Returns the content of the data at `position`, if a worker has inflated it. `rest` is the archive from there on.
     pub(super) fn take(&mut self, position: u64, rest: &[u8]) -> Option<InflatedZipMember> {
-        while self.queued_bytes < MAX_QUEUED_BYTES && !self.entries.is_empty() {
+        let read_bytes = position.saturating_sub(self.previous_position.replace(position).unwrap_or(position));
+        self.max_queued_bytes =
+            self.max_queued_bytes.saturating_add(read_bytes.saturating_mul(GROWTH)).min(MAX_QUEUED_BYTES);
+        while self.queued_bytes + BATCH_BYTES <= self.max_queued_bytes && !self.entries.is_empty() {
             self.start_batch(position, rest);
         }
         while let Some(batch) = self.batches.pop_front_if(|batch| batch.start <= position) {
@@ -103,6 +123,27 @@ impl<'a> InflateAhead<'a> {
             // Sending only fails if the walk has ended.
             let _ = sender.send(members.into_iter().map(inflate).collect());
         });
+    }
+}
+
+/// Touches the local headers on another thread. A walk that skips members would mostly wait for their pages.
+pub(super) struct HeaderPrefetcher {
+    /// The thread ends when this is dropped.
+    _is_wanted: Arc<()>,
+    _thread: JoinedThread<()>,
+}
+
+impl HeaderPrefetcher {
+    pub(super) fn start(file: Bytes, directory: &Directory) -> Option<Self> {
+        let offsets: Vec<u64> = directory.entries.iter().map(|entry| entry.offset).collect();
+        let is_wanted = Arc::new(());
+        let owner = Arc::downgrade(&is_wanted);
+        let thread = JoinedThread::spawn("zip-headers", move || {
+            for offset in offsets.into_iter().take_while(|_| owner.strong_count() > 0) {
+                black_box(file.get(to_usize(offset)).copied());
+            }
+        });
+        Some(Self { _is_wanted: is_wanted, _thread: thread.ok()? })
     }
 }
 

@@ -77,6 +77,14 @@ impl<'a> Delivery<'a> {
         }
     }
 
+    /// Passes on the entry before any content, if it is complete. Returns whether the sink skips the member.
+    pub(super) fn is_unwanted(&mut self, sink: &mut dyn Sink) -> bool {
+        if self.stated_bytes.is_some() && self.entry.kind != EntryKind::Symlink {
+            self.begin(None, sink);
+        }
+        matches!(self.state, State::Begun(MemberAction::Skip))
+    }
+
     pub(super) fn is_stopped(&self) -> bool {
         matches!(self.state, State::Begun(MemberAction::Stop))
     }

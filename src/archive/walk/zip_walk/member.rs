@@ -6,6 +6,7 @@ use veritar_core::code::{self, Code};
 use veritar_core::{Entry, Finding, Location, clipped_path, to_u64, to_usize};
 use veritar_envelope::{DecodedZipMember, ZipCipher, ZipFault, ZipInflater, ZipMethod, skip_zip_member};
 
+use super::ahead::InflateAhead;
 use super::delivery::Delivery;
 use super::passwords::LockedMember;
 use super::{Halt, Part, ZipWalk};
@@ -74,7 +75,12 @@ impl ZipWalk<'_> {
         self.sink.other_times(metadata.other_times);
         let mut delivery = Delivery::new(metadata.entry(offset), header_segment, announced.map(|sums| sums.bytes));
 
-        let mut data = self.read_data(&header, announced, &mut delivery)?;
+        // Only the central directory confirms where the data ends.
+        let may_skip = central.is_some() && !self.options.salvage && !self.sink.checks_skipped_members();
+        let mut data = match announced {
+            Some(sums) if may_skip && delivery.is_unwanted(self.sink) => self.skip_unwanted_data(sums)?,
+            _ => self.read_data(&header, announced, &mut delivery)?,
+        };
         let descriptor = match header.sums {
             None if data.is_at_end => self.peek_descriptor(&header, &data)?,
             _ => None,
@@ -174,6 +180,19 @@ impl ZipWalk<'_> {
             }
         };
         Ok(Data { decoded, compressed_bytes: self.layer.position() - start, is_at_end, unproved_password: None })
+    }
+
+    /// Skips data without decoding it. The result has the stated `sums`, which are still compared among the headers.
+    fn skip_unwanted_data(&mut self, sums: Sums) -> io::Result<Data> {
+        let compressed_bytes = self.layer.skip(sums.compressed_bytes)?;
+        let is_at_end = compressed_bytes == sums.compressed_bytes;
+        if sums.bytes > 0 {
+            self.undecoded_members += 1;
+            self.ahead.iter_mut().for_each(InflateAhead::slow_down);
+        }
+        let fault = (!is_at_end).then_some(ZipFault::Truncated);
+        let decoded = DecodedZipMember { crc: sums.crc, bytes: sums.bytes, fault };
+        Ok(Data { decoded, compressed_bytes, is_at_end, unproved_password: None })
     }
 
     fn skip_data(&mut self, length: Option<u64>, reason: String) -> io::Result<Data> {

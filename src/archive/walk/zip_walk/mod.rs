@@ -4,7 +4,7 @@
 //! directory, and compares the two lists. If the archive is in memory or mapped, the directory is also read in advance,
 //! because only it has the modes and types of the members.
 //!
-//! Every member is decoded, even if the sink skips it. Like the checksum of a layer, its CRC-32 is always checked.
+//! Every member is decoded and compared with its CRC-32, unless [`Sink::checks_skipped_members`] says otherwise.
 
 mod ahead;
 mod delivery;
@@ -18,7 +18,7 @@ use std::io;
 
 use bytes::Bytes;
 use veritar_core::code::{self, Code};
-use veritar_core::{Finding, Location, to_u64};
+use veritar_core::{Finding, Location, counted, to_u64};
 use veritar_envelope::{Format, Layer, ZipDecoder};
 use veritar_io::{CHUNK_BYTES, MemorySource, Source, whole_content};
 
@@ -26,7 +26,7 @@ use super::sink::{Segment, Sink};
 use super::tar_walk::{WalkOptions, WalkSummary};
 use crate::tar::{ByteCounts, EndMarker};
 use crate::zip::{Directory, ReadMembers, Record, Remains, without_split_marker};
-use ahead::InflateAhead;
+use ahead::{HeaderPrefetcher, InflateAhead};
 
 pub use passwords::{ZipEncryption, ZipPasswords, has_encrypted_member};
 pub use snapshot::open_zipped_snapshot;
@@ -74,16 +74,23 @@ fn walk(
 ) -> io::Result<WalkSummary> {
     let max_held_bytes = options.limits.compared_bytes;
     let directory = if layer.is_in_memory() { Directory::read(layer.peek(1)?, max_held_bytes) } else { None };
+    let mut ahead = directory.as_ref().and_then(|directory| InflateAhead::new(directory, threads));
+    let mut _prefetcher = None;
+    if let (false, Some(ahead), Some(directory)) = (sink.checks_skipped_members(), &mut ahead, &directory) {
+        ahead.slow_down();
+        _prefetcher = layer.shared_bytes().and_then(|file| HeaderPrefetcher::start(file, directory));
+    }
     let mut walk = ZipWalk {
         layer,
         options,
         sink,
         directory: damaged.map(|(_, remains)| &remains.directory).or(directory.as_ref()),
-        ahead: directory.as_ref().and_then(|directory| InflateAhead::new(directory, threads)),
+        ahead,
         decoder: ZipDecoder::new(options.limits),
         passwords,
         members: ReadMembers::default(),
         held_bytes: 0,
+        undecoded_members: 0,
         counts: ByteCounts::default(),
         end_marker: EndMarker::Missing,
         is_complete: true,
@@ -108,6 +115,10 @@ fn walk(
     };
     for damage in walk.passwords.confirmed_damage() {
         walk.sink.finding(damage);
+    }
+    if walk.undecoded_members > 0 && !is_stopped {
+        let message = format!("the content of {} was not checked", counted(walk.undecoded_members, "other member"));
+        walk.sink.finding(&Finding::new(&code::ZIP_NOT_DECODED, Location::whole(), message));
     }
     let ZipWalk { counts, end_marker, is_complete, .. } = walk;
     Ok(WalkSummary { counts, end_marker, is_complete, is_stopped, format: Format::Zip })
@@ -153,6 +164,8 @@ struct ZipWalk<'a> {
     members: ReadMembers,
     /// The memory for the two lists that are compared at the end.
     held_bytes: u64,
+    /// The number of members whose content the sink has skipped, and that was not checked.
+    undecoded_members: u64,
     counts: ByteCounts,
     end_marker: EndMarker,
     /// Whether all content so far has been decoded, and matches its checksums.

@@ -1,5 +1,6 @@
 //! `veritar cat`: writes one member, or the decrypted tar, to standard output.
 
+mod held_content;
 mod member_writer;
 mod object;
 mod terminal_guard;
@@ -12,7 +13,7 @@ use veritar_archive::SkipAllSink;
 use veritar_core::{Charset, ClusterStore, LogFilter, composed, escaped, escaped_message, normalized, unescaped};
 use veritar_io::ArchivePath;
 use veritar_verify::{
-    ArchiveReader, ExpectedMembers, ReadOptions, Reliance, SeverityOverrides, SimilarPaths, assess_members,
+    ArchiveReader, ExpectedMembers, NameGuess, ReadOptions, Reliance, SeverityOverrides, SimilarPaths, assess_members,
     write_salvaged_tar,
 };
 
@@ -21,7 +22,7 @@ use crate::cli::args::secrets::Secrets;
 use crate::cli::args::{AcceptArgs, CharsetArgs, MetadataArgs, ReadArgs, options};
 use crate::cli::read::archive_files::ArchiveFiles;
 use crate::cli::read::inspect::{self, ArchiveCount, Inspected, Unreported};
-use crate::cli::read::member_names::{MemberNames, may_lead_into_archive};
+use crate::cli::read::member_names::{MemberNames, may_lead_into_archive, note_only_member};
 use crate::cli::read::{charset, objects};
 use crate::cli::terminal::exit::{CliError, Exit};
 use crate::cli::terminal::output;
@@ -53,8 +54,8 @@ pub(crate) struct Cat {
     /// Path of the member to write
     ///
     /// You can copy the path from the output of `veritar list`. A leading `./` or `/` makes no difference. If several
-    /// members have this path, veritar writes the last one. For a member of over 32 MiB, it reads the archive twice to
-    /// do so. From a pipe, it writes the first one, and exits with 3 if another follows.
+    /// members have this path, veritar writes the last one. Until the archive ends, it keeps a large member encrypted
+    /// in `TMPDIR`, or reads it again. From a pipe, it writes the first one, and exits with 3 if another follows.
     ///
     /// Unless the archive comes from a pipe, you can also give a file name that only one member has, or a path such as
     /// `inner.tar!file` from `veritar find --nested`, or `inner.tar/file`.
@@ -130,16 +131,21 @@ fn write_member(
     charset::report_guess(name.charset, &args.archive.name());
 
     let mut wanted = if files.can_be_read_again() { WantedCopy::Last } else { WantedCopy::Number(1) };
+    let mut guess = NameGuess::new(member).filter(|_| files.can_be_read_again());
     loop {
         let options = ReadOptions { progress: Default::default(), ..options.clone() };
         let new_writer = |reader: &ArchiveReader| {
             let wanted = if reader.is_single_file() { WantedCopy::Number(1) } else { wanted };
             let out: Output = TerminalGuard::new(Box::new(output::raw()));
-            MemberWriter::new(out, name.clone(), SimilarPaths::new(member), wanted)
+            let mut writer = MemberWriter::new(out, name.clone(), SimilarPaths::new(member), wanted);
+            writer.is_cheap_to_read_again = reader.has_mapped_members();
+            writer.guess = Ok(guess.clone().filter(|_| wanted == WantedCopy::Last));
+            writer
         };
-        let (mut unwritten, mut may_resolve) = (None, false);
+        let (mut unwritten, mut guessed, mut may_resolve) = (None, Ok(None), false);
         let finish = |writer| {
-            let writer = MemberWriter::finish(writer)?;
+            let mut writer = MemberWriter::finish(writer)?;
+            guessed = std::mem::replace(&mut writer.guess, Ok(None));
             unwritten = writer.unwritten_copy();
             may_resolve = writer.matches == 0 && (!writer.similar.is_empty() || may_lead_into_archive(member));
             Ok(writer)
@@ -153,6 +159,12 @@ fn write_member(
                 reader.read_checked(writer, finish, &options)
             })?;
 
+        guess = None;
+        let Ok(guessed) = guessed else { continue };
+        if let Some(path) = guessed.as_ref().and_then(NameGuess::path) {
+            note_only_member(path);
+            name.paths = vec![comparable(path)];
+        }
         if let Some(copy) = unwritten {
             wanted = copy;
         } else if may_resolve && let Some(resolved) = names.resolved(files, &options, secrets)? {

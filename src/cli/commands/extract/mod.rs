@@ -30,7 +30,7 @@ use crate::cli::args::inputs::Inputs;
 use crate::cli::args::secrets::Secrets;
 use crate::cli::args::{AcceptArgs, CharsetArgs, MetadataArgs, ReadArgs, ReportFormat, options};
 use crate::cli::read::archive_files::ArchiveFiles;
-use crate::cli::read::member_names::MemberNames;
+use crate::cli::read::member_names::{MemberNames, note_only_member};
 use crate::cli::read::{charset, objects};
 use crate::cli::terminal::exit::{CliError, Exit};
 use crate::cli::terminal::output;
@@ -308,9 +308,16 @@ pub(crate) fn run(args: &mut ExtractArgs, typed: &[OsString]) -> Result<Exit, Cl
         })
     };
 
-    let mut result = extract(&options, &mut secrets);
     // In a chain, a name that is unique in one archive need not be so in all.
-    while args.increments.is_empty() && !args.objects && result.as_ref().is_ok_and(Finished::lacks_only_members) {
+    let accepts_file_names = args.increments.is_empty() && !args.objects;
+    options.guesses_names = accepts_file_names && !args.salvage && files.can_be_read_again();
+    let mut result = extract(&options, &mut secrets);
+    options.guesses_names = false;
+    if matches!(result, Err(ExtractError::WrongGuess)) {
+        options.read.progress = Arc::default();
+        result = extract(&options, &mut secrets);
+    }
+    while accepts_file_names && result.as_ref().is_ok_and(Finished::lacks_only_members) {
         let names = MemberNames { inside: options.inside.clone(), paths: options.paths.clone() };
         let Some(MemberNames { inside, paths }) = names.resolved(&files, &options.read, &mut secrets)? else { break };
         if inside != options.inside {
@@ -325,6 +332,9 @@ pub(crate) fn run(args: &mut ExtractArgs, typed: &[OsString]) -> Result<Exit, Cl
         (Err(_), Some(signal)) if !is_published => return Ok(cleanup::report_signal(signal)),
         (Err(error), _) => Finished::of_error(error, &with_new_target(typed, &args.to))?,
     };
+    for path in finished.extraction.iter().flat_map(|extraction| &extraction.guessed_paths) {
+        note_only_member(path);
+    }
     let shown = match args.format {
         ReportFormat::Text => {
             let again = Attempt { args, typed: PrintedCommand::typed(&typed[1..]), inside: &options.inside };

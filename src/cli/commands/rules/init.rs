@@ -10,14 +10,18 @@ use std::sync::Arc;
 use clap::{Args as ClapArgs, ValueHint};
 use veritar_archive::{MemberAction, Sink};
 use veritar_audit::BatchProgress;
-use veritar_core::{Depth, Entry, Finding, Limits, SuffixRole, escaped, normalized, without_suffixes, year_start};
+use veritar_core::{
+    Depth, Entry, Finding, KnownSecrets, SuffixRole, escaped, normalized, without_suffixes, year_start,
+};
 use veritar_io::{ArchivePath, Chunk, touch_pages, zeros};
-use veritar_probe::{DigestScope, ProbeInput, ProbeRunner};
+use veritar_probe::{DigestScope, ProbeSpec};
 use veritar_rule::{
     Draft, DraftError, DraftInfo, DraftMode, EndMarker, ExtractionCheck, FindingGroup, FindingTopic, Proposal,
     RuleEvaluator, RuleSelection, built_in_rules, expected_minimum, find_built_in, own_rule_set_id,
 };
-use veritar_verify::{Archive, ArchiveReader, DigestHasher, HashAlgorithms, Progress, ReadOptions, Reliance};
+use veritar_verify::{
+    Archive, ArchiveReader, DigestHasher, HashAlgorithms, MemberProbes, Progress, ReadOptions, Reliance,
+};
 
 use super::sources;
 use crate::cli::args::archive_path::path_parser;
@@ -114,7 +118,9 @@ fn read(
     let options = ReadOptions { progress: Arc::<Progress>::default(), ..options.clone() };
     let archive = Archive::of(path);
     let _bar = Bar::start(args.reading.effort.shows_progress(), archive.name(), &BatchProgress::of(&options.progress));
-    let new_drafter = |reader: &ArchiveReader| Drafter::new(&options, reader.depth(), draft);
+    let mut no_secrets = KnownSecrets::default();
+    let probes = MemberProbes::new(&options, &mut no_secrets);
+    let new_drafter = |reader: &ArchiveReader| Drafter::new(&options, reader.depth(), draft, probes);
     let inside = options::inside(&args.reading);
     let inspected = inspect::read(archive, Reliance::Content, &inside, &options, secrets, new_drafter, Ok)?
         .report(count, &Default::default())?;
@@ -334,23 +340,21 @@ fn stem(name: &str) -> &str {
 
 /// Passes members and the results of their probes to the draft. A probe checks the content of a member in one format,
 /// such as SQLite.
-struct Drafter {
+struct Drafter<'s> {
     draft: Draft,
     extraction: ExtractionCheck,
     evaluator: RuleEvaluator,
     depth: Depth,
     members: u64,
-    probes: ProbeRunner,
+    probes: MemberProbes<'s>,
     /// The probes that run on the current member, each with the hasher that it needs.
     current: Vec<(Proposal, Option<DigestHasher>)>,
     /// Whether the member belongs to a further archive after the end-of-archive marker.
     is_after_end: bool,
-    limits: Limits,
-    restore_time: Option<i64>,
 }
 
-impl Drafter {
-    fn new(options: &ReadOptions, depth: Depth, draft: Draft) -> Self {
+impl<'s> Drafter<'s> {
+    fn new(options: &ReadOptions, depth: Depth, draft: Draft, probes: MemberProbes<'s>) -> Self {
         let limits = &options.limits;
         Self {
             draft,
@@ -358,11 +362,9 @@ impl Drafter {
             evaluator: RuleEvaluator::new(built_in_rules().to_vec(), RuleSelection::Auto, depth, limits),
             depth,
             members: 0,
-            probes: ProbeRunner::default(),
+            probes,
             current: Vec::new(),
             is_after_end: false,
-            limits: limits.clone(),
-            restore_time: options.effective_restore_time(),
         }
     }
 
@@ -377,12 +379,9 @@ impl Drafter {
                 DigestHasher::with_prefix(HashAlgorithms::NONE, hashed_bytes)
             });
             self.current.push((*proposal, hasher));
-            probes.push((kind, settings));
+            probes.push(Arc::new(ProbeSpec { kind, settings, max_severity: None }));
         }
-
-        let (limits, restore_time) = (&self.limits, self.restore_time);
-        let input = |settings| ProbeInput { path, size, settings, limits, restore_time };
-        self.probes.begin(probes.iter().map(|(kind, settings)| (*kind, input(settings))));
+        self.probes.begin(path, size, &probes);
     }
 
     fn feed(&mut self, bytes: &[u8]) {
@@ -395,7 +394,7 @@ impl Drafter {
     }
 }
 
-impl Sink for Drafter {
+impl Sink for Drafter<'_> {
     fn entry(&mut self, entry: &Entry<'_>) -> MemberAction {
         self.is_after_end = entry.archive > 0;
         self.current.clear();
