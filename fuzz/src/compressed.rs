@@ -11,7 +11,7 @@ use veritar_io::Source;
 
 use crate::gzip::drain;
 use crate::limits;
-use crate::pieces::{pieces, threads_for, whole};
+use crate::pieces::{THREADS, pieces, threads_for, whole};
 use crate::seeds::{self, Seeds};
 
 /// Largest output that is compared with another decoder.
@@ -49,6 +49,18 @@ pub(crate) fn wrappers(data: &[u8]) {
 
 pub(crate) fn seeds() -> Seeds {
     seeds::corpus(&[".zst", ".xz", ".bz2", ".lz", ".lz4", ".Z"])
+}
+
+/// Only a file in memory is decoded on several threads. Output and report must be those of one thread.
+pub(crate) fn bzip2_threads(data: &[u8]) {
+    let bytes = Bytes::copy_from_slice(data);
+    let [serial, parallel] = [1, THREADS].map(|threads| read(Format::Bzip2, whole(&bytes), threads).expect("a layer"));
+    assert_eq!(serial.1, parallel.1);
+    assert!(serial.0 == parallel.0, "{} and {} bytes differ", serial.0.len(), parallel.0.len());
+}
+
+pub(crate) fn bzip2_seeds() -> Seeds {
+    [seeds::own("bzip2_threads"), seeds::corpus(&[".bz2"])].concat()
 }
 
 fn read(format: Format, source: Box<dyn Source>, threads: usize) -> Option<(Vec<u8>, Vec<LayerReport>)> {

@@ -49,6 +49,7 @@ pub const TARGETS: &[Target] = &[
     Target::new("zip_members", zip::zip_members, zip::seeds),
     Target::new("gzip", gzip::gzip, gzip::seeds),
     Target::new("wrappers", compressed::wrappers, compressed::seeds),
+    Target::new("bzip2_threads", compressed::bzip2_threads, compressed::bzip2_seeds),
     Target::new("openpgp", openpgp::openpgp, openpgp::seeds),
     Target::new("armor", openpgp::armor, openpgp::armor_seeds),
     Target::new("openpgp_salvage", openpgp_salvage::openpgp_salvage, openpgp_salvage::seeds),
