@@ -64,8 +64,8 @@ pub(super) enum Command<const IS_LAZY: bool = true> {
     /// Extract files, but only if the archive is intact
     ///
     /// veritar writes the files into a hidden directory while it checks the archive. The target appears only after
-    /// every checksum, and any recorded digest or signature, has been verified. After damage, a full disk or a signal,
-    /// nothing is left.
+    /// every checksum that covers them, and any recorded digest or signature, has been verified.
+    /// After damage, a full disk or a signal, nothing is left.
     ///
     /// Modes, times, links, holes, extended attributes and access control lists are restored. If you are root, owners
     /// are restored too, by their numbers. A dump that is only compressed or encrypted is extracted as one file.

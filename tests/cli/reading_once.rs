@@ -66,6 +66,8 @@ fn only_the_selected_members_of_a_zip_are_decoded() {
          unzip -qt a.zip good; if unzip -qt a.zip bad; then exit 1; fi",
     );
     shell.ok("veritar cat a.zip good | cmp - good");
+    shell.ok("gzip -c a.zip > a.zip.gz; veritar cat a.zip.gz good | cmp - good");
+    assert!(shell.ok("veritar extract a.zip good --to text").contains("only the selected"));
     let report = shell.ok("veritar extract a.zip good --to one --format json; cmp one/good good");
     assert!(report.contains("zip/not-decoded"), "{report}");
     for command in [

@@ -348,11 +348,14 @@ impl InnerArchive {
         // Drop the note about omitted findings. It tells users to raise a limit, but `MAX_FINDINGS` is fixed.
         findings.retain(|finding| finding.code != &code::LIMIT_FINDINGS);
         let depth = layers.last().map_or_else(Depth::default, |layer| layer.depth.inner());
-        for finding in &mut findings {
+        for finding in findings.iter_mut().filter(|finding| finding.location.offset.is_some()) {
             finding.location.depth = depth;
         }
-        let is_trusted = discard_untrusted(&mut layers, &mut findings);
-        Self { layers, findings, content: if is_trusted { content } else { Content::None } }
+        if discard_untrusted(&mut layers, &mut findings) {
+            Self { layers, findings, content }
+        } else {
+            Self { layers, findings: Vec::new(), content: Content::None }
+        }
     }
 
     fn report(mut self, requirements: &Requirements, result: &mut ProbeResult) {

@@ -179,6 +179,9 @@ fn container_check(outcome: &Outcome) -> Option<String> {
     match outcome.packaging().container? {
         Container::Tar => Some(counted(members.entries, "tar member")),
         Container::Cpio => Some(counted(members.entries, "cpio member")),
+        Container::Zip if outcome.findings.iter().any(|finding| *finding.code == code::ZIP_NOT_DECODED) => {
+            Some(format!("headers of {}, checksums of only the selected ones", counted(members.entries, "zip member")))
+        }
         Container::Zip => Some(format!("checksums of {}", counted(members.entries, "zip member"))),
         Container::Directory => Some(format!("{} in the directory", counted(members.files, "file"))),
         Container::File | Container::Unknown => None,

@@ -75,8 +75,7 @@ impl ZipWalk<'_> {
         self.sink.other_times(metadata.other_times);
         let mut delivery = Delivery::new(metadata.entry(offset), header_segment, announced.map(|sums| sums.bytes));
 
-        // Only the central directory confirms where the data ends.
-        let may_skip = central.is_some() && !self.options.salvage && !self.sink.checks_skipped_members();
+        let may_skip = !is_contradicted && !self.options.salvage && !self.sink.checks_skipped_members();
         let mut data = match announced {
             Some(sums) if may_skip && delivery.is_unwanted(self.sink) => self.skip_unwanted_data(sums)?,
             _ => self.read_data(&header, announced, &mut delivery)?,
