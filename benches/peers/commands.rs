@@ -31,7 +31,10 @@ const ZIP: Derived = ("last.zip", "bsdtar --format zip -cf $NEW @last.tar");
 const YEAR: Derived = (
     "year",
     "mkdir -p $NEW site; for number in $(seq 1000); do mkdir -p site/$number; echo $number > site/$number/page; done
-     for night in $(seq $NIGHTS); do \"$VERITAR\" backup files site --to $NEW --unencrypted --quiet; done",
+     find site -exec touch -d '2 years ago' {} +
+     for age in $(seq $NIGHTS -1 1); do
+         NO_FAKE_STAT=1 faketime \"$age days ago\" \"$VERITAR\" backup files site --to $NEW --unencrypted --quiet
+     done",
 );
 
 const CONTENT: [&str; 2] = ["cksum"; 2];
@@ -88,7 +91,7 @@ pub(crate) const STATUS: Use = Use {
     inputs: &[YEAR],
     arguments: "status year --max-age 9999d",
     peer: "grep -m1 '\"verdict\"' year/*.json",
-    programs: &[],
+    programs: &["faketime"],
     results: ["cat > /dev/null; echo $NIGHTS", "grep -c pass"],
 };
 
