@@ -320,7 +320,7 @@ impl TarReader {
     }
 }
 
-/// What was found inside the layers.
+/// The result of checking the decoded content, which is a single file or a tar.
 enum Content {
     None,
     File(Box<ProbeResult>),
