@@ -6,6 +6,9 @@ Usage: catalog.py PROGRAM WORK TREE NAMES [EARLIER]
 TREE is a directory of real files, of which 30 nightly archives are made. NAMES is a directory with at least 100,000
 files, whose names and metadata go into the archives of a year. EARLIER is the program with which the first audit is
 compared. The data stays in the directory WORK for further runs. This needs tar, gzip, gpg and restic.
+
+A pattern without any fixed text, such as that of a search by time or digest, has to decode every member and is slower
+than the searches here.
 """
 
 import gzip

@@ -3,8 +3,8 @@
 
 Usage: objects.py PROGRAM WORK
 
-The peer restores the snapshot, starts etcd on it, and asks for its keys. The data stays in the directory WORK for
-further runs, and needs 10 GB. This needs etcd and etcdctl 3.4 or 3.5.
+The peer restores the snapshot, starts etcd on it, and asks for its keys, which must be the same. The data stays in the
+directory WORK for further runs, and needs 10 GB. This needs etcd and etcdctl 3.4 or 3.5.
 """
 
 import base64

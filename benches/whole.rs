@@ -1,4 +1,6 @@
 //! Measures the complete verification of archives in memory: plain, compressed and encrypted.
+//!
+//! Each format runs with one and with two threads. Criterion compares the times with those of the previous run.
 
 #![expect(clippy::unwrap_used, reason = "a benchmark may panic if it cannot generate its data")]
 

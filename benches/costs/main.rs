@@ -1,7 +1,20 @@
 //! Measures the cost of each stage in instructions per byte and per entry, and whether it is linear in the archive
 //! size.
 //!
-//! `cargo test --benches` only tests the fitting. See benches/README.md.
+//! veritar runs with one thread under callgrind on archives of three sizes, and a line is fitted through the counts.
+//! The largest error of that line would be large if a stage took more than twice as long for twice the data. The four
+//! tables show:
+//!
+//! 1. The cost of a plain archive. The rows for `verify` include the content digest and the rules.
+//! 2. The cost of each file with the default options.
+//! 3. The additional cost of a layer, per byte of its output.
+//! 4. The cost of OpenPGP around other layers. If "counted / expected" is 1, the costs add up and do not multiply.
+//!
+//! The counts do not depend on other load. They exclude waiting, memory access times, and the work of further threads,
+//! such as prefetching pages in `list`. valgrind emulates a processor without SHA, VAES and AVX-512 instructions, so
+//! hashing and decryption are counted in their slower versions.
+//!
+//! `cargo test --benches` only tests the fitting.
 
 #![expect(clippy::print_stdout, clippy::print_stderr, reason = "prints a table")]
 

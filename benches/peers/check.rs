@@ -1,4 +1,8 @@
 //! Checks that veritar and the other program do the same work, by comparing their output.
+//!
+//! Depending on the row, both must report the same names or the same SHA-256 for each member, write backups with the
+//! same members, or extract the same files. Compressed and encrypted archives must also have the content digest of
+//! `large.tar`.
 
 use std::error::Error;
 

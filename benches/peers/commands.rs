@@ -39,6 +39,7 @@ const YEAR: Derived = (
 
 const CONTENT: [&str; 2] = ["cksum"; 2];
 
+/// veritar is slower here, because it compares the header of every member with the central directory.
 pub(crate) const CAT_ZIP: Use = Use {
     inputs: &[TAR, ZIP],
     arguments: "cat last.zip zzz/last.txt",
@@ -47,6 +48,7 @@ pub(crate) const CAT_ZIP: Use = Use {
     results: CONTENT,
 };
 
+/// Finds the last member by its file name alone.
 pub(crate) const CAT_NAME: Use = Use {
     inputs: &[TAR, GZIP],
     arguments: "cat last.tar.gz last.txt",
@@ -55,6 +57,7 @@ pub(crate) const CAT_NAME: Use = Use {
     results: CONTENT,
 };
 
+/// A later copy of the member would replace it, so the output of veritar begins only when the archive has ended.
 pub(crate) const CAT_LARGE: Use = Use {
     inputs: &[("dump.tar.gz", "tar -czf $NEW copy.sql")],
     arguments: "cat dump.tar.gz copy.sql",
@@ -63,6 +66,7 @@ pub(crate) const CAT_LARGE: Use = Use {
     results: CONTENT,
 };
 
+/// Both programs use all cores, and veritar also checks the members. The same holds for [`VERIFY_BZIP2`].
 pub(crate) const VERIFY_WEEK: Use = Use {
     inputs: &[TAR, GZIP, WEEK],
     arguments: "verify --allow-unknown --quiet week",
@@ -87,6 +91,7 @@ pub(crate) const BACKUP_GZIP: Use = Use {
     results: ["cat; tar -tzf backups/*.gz | sort | cksum"; 2],
 };
 
+/// Reads a year of nightly backups. veritar parses every receipt, whereas grep stops at the verdict.
 pub(crate) const STATUS: Use = Use {
     inputs: &[YEAR],
     arguments: "status year --max-age 9999d",

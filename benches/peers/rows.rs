@@ -26,7 +26,8 @@ pub(crate) enum Work {
     UsualCheck(&'static str),
     /// Packs and compresses a tree, syncs the archive and checks it.
     BackUpFiles,
-    /// Hashes all members. veritar also checks the layers and a minimal rule set.
+    /// Hashes all members. veritar also checks the layers, the headers, the safety of extraction and a minimal rule
+    /// set, and computes the content digest. The other program lists paths, owners, times, sizes and SHA-256.
     Members,
     /// The same, but veritar also hashes the archive itself.
     MembersAndFile,
@@ -54,7 +55,7 @@ pub(crate) enum Work {
 pub(crate) enum Sealed {
     /// Unencrypted and synced to disk.
     No,
-    /// The same, but the other program does not sync its archive.
+    /// The same, but the other program does not sync its archive, and so ends while it is still in the page cache.
     NoAndInCache,
     /// Encrypted and synced to disk.
     Yes,
@@ -72,15 +73,21 @@ const fn row(name: &'static str, input: Input, work: Work) -> Row {
 }
 
 pub(crate) const ROWS: &[Row] = &[
+    // A tar has no checksum of its content, so veritar only touches each page of the cache.
     row("quiet-plain", Input::Large, Work::UsualCheck("--quiet")),
     row("quiet-many", Input::Many, Work::UsualCheck("--quiet")),
+    // In the next two rows, the limit is the one thread that decodes.
     row("quiet-gz", Input::Gzip, Work::UsualCheck("--quiet")),
     row("quiet-zst", Input::Zstd, Work::UsualCheck("--quiet")),
     row("quiet-gpg", Input::Gpg, Work::UsualCheck("--quiet")),
+    // In the next two rows, the limit is that one thread computes each SHA-1.
     row("quiet-gpg-plain", Input::PartialLengths, Work::UsualCheck("--quiet")),
     row("quiet-ucp", Input::Ucp, Work::UsualCheck("--quiet")),
+    // In the next two rows and in `full-dtr`, one thread applies the rules in the order of the archive, which is almost
+    // half of the work. Without directory members, tar has less to do, and the ratio for the registry is lower.
     row("quiet-dtr", Input::Dtr, Work::UsualCheck("--quiet")),
     row("quiet-registry", Input::Registry, Work::UsualCheck("--quiet")),
+    // In the next two rows, veritar decompresses the `.gz` members, which tar skips.
     row("quiet-usr", Input::Usr, Work::UsualCheck("--quiet")),
     row("quiet-system", Input::Files(Tree::System), Work::UsualCheck("--quiet")),
     row("quiet-enc", Input::OpenSsl, Work::UsualCheck("--quiet")),
@@ -89,10 +96,12 @@ pub(crate) const ROWS: &[Row] = &[
     row("full-gz", Input::Gzip, Work::UsualCheck("--format=json")),
     row("full-zst", Input::Zstd, Work::UsualCheck("--format=json")),
     row("full-gpg", Input::Gpg, Work::UsualCheck("--format=json")),
+    // The limit is the one thread that computes the SHA-256 of the file.
     row("full-gpg-plain", Input::PartialLengths, Work::UsualCheck("--format=json")),
     row("full-ucp", Input::Ucp, Work::UsualCheck("--format=json")),
     row("full-dtr", Input::Dtr, Work::UsualCheck("--format=json")),
     row("full-enc", Input::OpenSsl, Work::UsualCheck("--format=json")),
+    // veritar also hashes and verifies what it writes. The ratio falls if the peer waits less for the disk.
     row("backup-files", Input::SystemTree, Work::BackUpFiles),
     row("json", Input::Files(Tree::Json), Work::Defaults),
     row("json-no-rules", Input::Files(Tree::Json), Work::NoRules),
@@ -126,6 +135,7 @@ pub(crate) const ROWS: &[Row] = &[
     row("backup-cache", Input::Storage, Work::BackUp(Sealed::NoAndInCache)),
     row("backup-gpg", Input::Storage, Work::BackUp(Sealed::Yes)),
     row("extract", Input::Large, Work::Extract),
+    // This row can take ten minutes.
     row("extract-many", Input::Many, Work::Extract),
     row("extract-gz", Input::Gzip, Work::Extract),
     row("extract-gpg", Input::Gpg, Work::Extract),

@@ -15,6 +15,7 @@ use crate::wrap::{self, Gpg, Wrapper};
 use crate::{archive, framing, shapes, storage, ucp};
 
 /// gpg derives keys from as many octets as it can hash in 0.1 seconds, up to this maximum, which fast processors reach.
+/// The benchmark always uses the maximum, so that results are comparable between machines.
 const MAX_OCTETS: u32 = 65_011_712;
 
 /// A tar that is only needed until it is compressed.
@@ -72,18 +73,20 @@ pub(crate) const TINY: Scale = Scale {
 /// An archive or folder to measure with.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum Input {
+    /// A plain tar with large members, 1 GiB in total. The inputs from `Gzip` to `OpenSsl` have the same members.
     Large,
+    /// A plain tar with members of about 1 KB.
     Many,
     Gzip,
     Zstd,
     Xz,
-    /// gpg with its default options.
+    /// The default output of gpg: AES-256, compressed with deflate, in partial lengths.
     Gpg,
     /// Encrypted without compression, as one packet of known length.
     OneLength,
     /// The same in partial lengths, as gpg writes them if it reads from a pipe.
     PartialLengths,
-    /// The same in partial lengths of 1 and 16,384 octets, as Go wrote them until 2020.
+    /// The same in partial lengths of 1 and 16,384 octets, as Go's `x/crypto/openpgp` wrote them until 2020.
     GoLengths,
     /// Encrypted by age for an X25519 identity.
     Age,

@@ -89,7 +89,19 @@ pub fn scratch() -> TempDir {
 /// The directory with the test files of other projects, which are not in the repository.
 ///
 /// A test that calls this function is marked as ignored, and its name begins with `corpora_`. The stage `corpora` of
-/// `.ci/run` selects it by that name.
+/// `.ci/run` selects it by that name. The directory has these parts:
+///
+/// | path | source |
+/// |---|---|
+/// | `tar/go` | The test archives of Go's `archive/tar` and of tar-split |
+/// | `tar/tar-rs`, `tar/cpython`, `tar/node-tar` | The test archives of tar-rs, CPython's `Lib/test` and node-tar |
+/// | `tar/differentials` | Archives on which readers disagree |
+/// | `tar/readings.json` | What GNU tar 1.34, bsdtar 3.6.2 and Python 3.11 read from each tar |
+/// | `openpgp/sequoia` | The test data of sequoia-openpgp |
+/// | `openpgp/go-crypto` | The integration vectors of ProtonMail's go-crypto |
+/// | `openpgp/gpg-2.2.40`, `openpgp/go-writer` | Messages as gpg 2.2.40 and Go's `x/crypto/openpgp` write them |
+/// | `xz`, `zstd`, `zip` | `tests/files` of XZ Utils, zstd's golden files, and the zip files of libarchive's tests |
+/// | `age` | The test vectors of C2SP's CCTV |
 pub fn corpora() -> PathBuf {
     let thread = std::thread::current();
     assert!(thread.name().is_some_and(|test| test.contains("::corpora_")), "the name must begin with `corpora_`");

@@ -92,6 +92,7 @@ impl Drop for Server {
 }
 
 /// The directories with the programs of each installed version, and of those in the directory `VERITAR_POSTGRES`.
+/// That directory has the programs of each version in `VERSION/bin`.
 pub fn all_versions() -> Vec<PathBuf> {
     let more = std::env::var("VERITAR_POSTGRES").unwrap_or_default();
     [postgres_versions("/usr/lib/postgresql"), postgres_versions(&more)].concat()

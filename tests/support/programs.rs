@@ -2,6 +2,10 @@
 //!
 //! A test that uses an undeclared program therefore fails on every machine, and not only on those that lack it. Each
 //! test runs in its own thread, so the declarations belong to the thread.
+//!
+//! The restricted `PATH` does not stop a script that uses an absolute path, or library code that starts a program from
+//! the test process. It also does not stop `veritar rehearse`, which searches the system's directories for servers.
+//! Declare these programs all the same. The stage `nightly:bare-machine` checks that the tests pass without them.
 
 use std::cell::RefCell;
 use std::collections::BTreeSet;

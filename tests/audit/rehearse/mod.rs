@@ -1,4 +1,19 @@
 //! Restores backups into throw-away engines.
+//!
+//! After a change of `src/rehearse/sandbox.sh`, run these tests as root, with dockerd, a static `docker` client and
+//! busybox-static in `PATH`:
+//!
+//! ```text
+//! cargo test --test audit rehearse:: -- --ignored --test-threads 1
+//! ```
+//!
+//! After a change of `src/rehearse/confinement` or of how dumps are rehearsed, run this as root. DIRECTORY has the
+//! programs of each version of PostgreSQL in `VERSION/bin`.
+//!
+//! ```text
+//! VERITAR_POSTGRES=DIRECTORY cargo test --test audit -- --include-ignored \
+//!     rehearse::healthy_dumps rehearse::dumps rehearse::containment
+//! ```
 
 mod containment;
 mod dumps;

@@ -1,7 +1,11 @@
 //! A swarm of three nodes runs the script that `veritar job swarm` prints. One node is lost meanwhile, and one archive
 //! needs more memory than a container has.
 //!
-//! `VERITAR_SWARM_ARCHIVES=500` sets the number of archives.
+//! After a change of how several runs share an audit, run this test with more archives:
+//!
+//! ```text
+//! VERITAR_SWARM_ARCHIVES=500 cargo test --test cli job::swarm -- --ignored
+//! ```
 
 use std::fs;
 use std::io::Write as _;

@@ -1,4 +1,6 @@
 //! Checks at the sizes of real sites, and beyond. An ordinary run uses smaller sizes than a nightly one.
+//!
+//! These tests find checks that stop at a cap, and runs that need more than 256 MiB of memory.
 
 mod checksums;
 mod losses;

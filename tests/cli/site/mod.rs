@@ -1,4 +1,7 @@
 //! Runs the commands for clusters on sites of several machines, each with a real Docker engine.
+//!
+//! UCP, DTR and MSR are stand-ins. These tests find defaults that an installation does not have, and jobs that never
+//! end.
 
 use support::launch::{path_with_veritar, text, wrapper};
 use support::{corpus, has_root, program, root, scratch};
