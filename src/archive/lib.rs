@@ -55,6 +55,8 @@
 //!   read before its log, and both are read again unless the log covers every change made in between
 //!   ([`DatabaseSnapshot`]). It would not be enough to check the copy afterwards, because a mixture of old and new
 //!   pages can still have a valid structure.
+//! - The unpacker checks each path, and hands the files to writer threads. It creates symbolic links and sets the
+//!   metadata of directories at the end. It knows nothing of verdicts, so its caller decides whether to publish.
 
 mod cpio;
 mod detect;

@@ -57,6 +57,30 @@
 //!   that the archive is being read, or that reading it crashed the run.
 //! - An audit of thousands of archives works on [summaries](summarize). The full records stay compressed in
 //!   [`PackedRecords`] until a report needs them.
+//! - `audit`, `rehearse`, `restore` and the library all use a [`BackupCollection`], and so choose the same archives. A
+//!   rehearsal reads only those that its chains lead to.
+//! - The series of a cluster's parts get the same checks as others, with the exceptions in `series/checks/part.rs`.
+//!   `cluster` chooses the leading series of each part.
+//! - The profiles in the records outlive their archives, and need no secret. They show which archives are increments
+//!   (`series/levels.rs`), which series belong together (`series/joins.rs`), and which files are lost
+//!   (`series/lost_files.rs`). An audit deletes no archive, so unlike a backup it may guess.
+//! - The kind of a finding decides whether a quiet run prints it (`alarms.rs`).
+//!
+//! # From one run to the next
+//!
+//! ```text
+//!                 ┌─► entry of the path ───► the next audit, or the run that merges
+//! verification ───┼─► .history ────────────► records of deleted and overwritten backups
+//!                 └─► .catalog ◄───────────► find, show, list, diff
+//! ```
+//!
+//! The directory of `--results` is the only store. An entry holds the verdict on one path, and keeps the digests of the
+//! last intact file, to notice decay. The history has a sighting for each version of a path, and a census for each
+//! content. An audit adds the backups that are gone to its records, and then removes those that no series needs
+//! (`series/dispensable.rs`).
+//!
+//! The catalog is a cache of every member, with its metadata and digest. It is encrypted if the archive is. Without
+//! `--results`, an audit keeps at most 512 MiB of such lists.
 
 mod acceptance;
 mod alarms;

@@ -76,7 +76,9 @@
 //!
 //! **Deletion.** A single function, [`plan_deletions`], decides which archives are deleted, and it performs no I/O.
 //! Each deletion needs a *witness*: a newer archive that is kept, is intact now, backs up the same thing, opens with
-//! the same secret, is not much smaller, and has no new warning about lost data.
+//! the same secret, is not much smaller, and has no new warning about lost data. `publish/witness.rs` has every
+//! condition. A receipt's *level* says whether the archive is full, and only a stated or proved level permits a
+//! deletion (`level/basis.rs`).
 //!
 //! **Renamed hosts and clones.** A new host name with a known machine identifier is either a renamed host or a clone.
 //! veritar assumes a rename, until a host with the earlier name writes another backup. Each receipt stores a *lineage*,

@@ -27,6 +27,32 @@
 //! assert_eq!(series[0].key, "web1-#");
 //! assert_eq!(paths[series[0].backups[1].index], "web1-01.12.2026.tar");
 //! ```
+//!
+//! # What is remembered about a backup
+//!
+//! | data | content | limit | stored in | read by |
+//! |---|---|---|---|---|
+//! | facts | Packaging, link in a chain, signs of loss | Short lists | Every record | Audits, steps, retention |
+//! | census | Items with their sizes | The largest of each class | Reports, stored results | The baseline |
+//! | profile | A sample of files, and keys and settings | 64 and 16,384 files | The records of an audit | Audits |
+//! | baseline | Items of a series, and losses | One census, and absent items | Receipts | Backups, status, retention |
+//!
+//! The items of a census are directories, inner archives, databases and tables. A swarm's objects and DTR's
+//! repositories count as tables, and the *gaps* of a census describe what exceeded its limit. A baseline is compressed
+//! if it is large, and its names are hashed if the archive is encrypted.
+//!
+//! # Design
+//!
+//! - `baseline` finds what is lost, and `trend.rs` what has shrunk. A backup carries both from receipt to receipt, and
+//!   merges the baselines of joined series. An audit rebuilds them from the records, one census at a time.
+//!   `baseline/protection.rs` chooses the losses whose last copies are kept.
+//! - Each caller of the [`judgement`] builds its runs, with their bases and faults, from receipts or from the archives.
+//! - A receipt's scope divides a series into jobs (`document/jobs.rs`), each with its own baseline and retention. The
+//!   warnings of a run are findings with a code and a subject (`document/run_finding.rs`).
+//! - A finding has a policy if it comes from the user's demands. The others make up the condition of the archive, which
+//!   alone decides whether it is compared with other backups.
+//! - In all reports, `document/rank.rs` chooses the cause of a failure and its symptoms.
+//! - `migrate` derives what a document of an earlier release lacks.
 
 mod backup_time;
 mod baseline;

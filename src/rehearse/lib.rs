@@ -15,7 +15,8 @@
 //! databases to `postgres`, `mysql` and `sqlite`. These run their programs in a `confinement`, which unlike the
 //! `sandbox` of the others needs no root.
 //!
-//! [`rehearse_all`] and [`write_restore_script`] derive their statements from the same `plan`.
+//! [`rehearse_all`] and [`write_restore_script`] derive their statements from the same `plan`. A rehearsal streams that
+//! script to a temporary server, and `veritar restore-script` prints it for the restore steps.
 
 mod confinement;
 mod content;

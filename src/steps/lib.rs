@@ -8,6 +8,9 @@
 //! ```
 //! A rehearsal runs the commands that an audit prints, so a workaround belongs here or into the restore script.
 //!
+//! The steps need only the records, which therefore list the members that are dumps or databases. If no backup passes,
+//! `rescue.rs` decides what an archive is still good for.
+//!
 //! # Example
 //!
 //! ```

@@ -2,7 +2,7 @@
 //!
 //! This crate is internal and may change in any release. The stable interface is the crate `veritar`.
 //!
-//! [`verify()`] reads an [`Archive`] once through all its layers, feeds the members to the hashers, probes and rules,
+//! [`verify()`] reads an [`Archive`] through all its layers, feeds the members to the hashers, probes and rules,
 //! and returns an [`Outcome`] with a [`Verdict`]. A damaged archive is a result, not an [`Error`]. [`walk()`],
 //! [`read_members`] and [`member_digests`] read an archive without applying rules. Their result is [`Unsettled`] until
 //! every layer has been checked.
@@ -57,6 +57,44 @@
 //!   the new archive has valid checksums and would pass. A global header therefore marks it as salvaged.
 //! - A repaired archive is encrypted with the session key of the damaged one, because the certificates of its
 //!   recipients are rarely at hand during a restore.
+//!
+//! # The sinks
+//!
+//! Each kind of command puts its own sink on the walk of an archive. All of them release their results only after the
+//! layers have been closed (`read/settle.rs`).
+//!
+//! | sink | commands | what it does with the members |
+//! |---|---|---|
+//! | `verifier` | `verify`, `audit`, `backup` | Hashes and checks them, and shows them to the rules. |
+//! | `survey` | `show`, `--require` | Observes the members of a verification. |
+//! | `member_list` | all with `--results` | Records them. A replay feeds the same code as a walk. |
+//! | `cluster_objects` | `--objects`, each census | Keeps the Raft log, the etcd snapshot and the image tags. |
+//! | `deep_search` | `find --content` | Searches their content. |
+//! | `extract/sink.rs` | `extract` | Verifies them, and passes the selected ones to the unpacker. |
+//!
+//! `list`, `find`, `diff` and `cat` open archives through `inspection.rs`, which compares the sidecar files if the
+//! command uses the content. The kinds of the findings give the condition of the archive. These commands derive their
+//! wording and exit code from it, and whether a path that they have not seen is absent.
+//!
+//! `extract` decides whether the unpacker's staging directory is published. With `--salvage`, it first repairs the
+//! archive into a temporary file, and extracts that file.
+//!
+//! # Threads
+//!
+//! ```text
+//! reading thread            merging thread           workers                  merging thread
+//! parse, classify,   ────►  select the checks,  ───► digests, and jobs:  ───► charge the budget, and
+//! check extraction   batch  run those that     queue rows, links, blobs,      give the rules the results
+//! (pipeline.rs)             need order (member.rs)   small gzip (jobs.rs)     in order (queued.rs)
+//! ```
+//!
+//! These files are in `verifier`. A batch has the headers of small members, and shares their content with the reader's
+//! buffers. A large member streams through the same stages in the reading thread. A *job* runs on rayon, needs nothing
+//! but one member, and has no secrets. If it finds anything unusual, the merging thread checks that member again, so
+//! the result is that of checking each member while it is read.
+//!
+//! A member is decoded once for all probes (`content`). Whatever is needed again at the end, and grows with the
+//! archive, goes to an encrypted [`Spool`](veritar_io::Spool).
 
 mod archive;
 mod cluster_objects;
