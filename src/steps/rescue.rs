@@ -1,4 +1,17 @@
 //! Decides what a backup that does not pass is still good for.
+//!
+//! The first row that applies decides. An archive with an unsafe path gets no steps.
+//!
+//! | backups | the report |
+//! |---|---|
+//! | One has only errors of the kinds *flawed*, *late* or *advice*. | It has the steps for the newest of them. |
+//! | A chain is intact, but may lack its full backup. | It has the steps, and states that doubt. |
+//! | One could not be checked. | It does not say what is lost. |
+//! | One has any data. | It has the command that saves the most. |
+//! | None has data. | It says that everything is lost. |
+//!
+//! A `.failed` file counts as flawed if its report shows that the backup finished, and had only such errors. Broken
+//! images in a registry are flaws, unless most are broken.
 
 use veritar_core::code::{self, Code, Severity};
 use veritar_core::{Area, FindingKind, Opening, PrintedCommand, Rescue};

@@ -3,6 +3,10 @@
 //! A receipt can state a gap, or confirm that there is none. Otherwise, there are two signs: unchanged files that the
 //! previous archive does not know, and a pause in the schedule. The first alone may be a new file that tar was told to
 //! exclude. The second alone may be a night on which the job did not run.
+//!
+//! tar's listings may not show a gap in which only existing files changed, or hundreds did. Without listings, a pause
+//! breaks the chain unless labels confirm the link. It is only a warning if the stored results remember the deleted
+//! archive.
 
 use std::collections::{BTreeMap, BTreeSet};
 

@@ -1,4 +1,11 @@
 //! Finds the series that only repeat another one: links and copies, and occasional backups of the same data.
+//!
+//! | files | result |
+//! |---|---|
+//! | `latest.sql.gz` is a link to an archive of another series, or a copy of one. | It is listed as ignored. |
+//! | Another directory has dated copies of the archives. | The copies are a series of their own. |
+//! | An occasional series has the same data as a recent one. | It follows its own schedule instead of `--max-age`. |
+//! | That occasional series has a single archive. | It is only exempt with `--results`. |
 
 use std::collections::{BTreeMap, BTreeSet};
 

@@ -1,5 +1,8 @@
 //! Divides a series into the [jobs](veritar_history::document::Jobs) that recur in it, so that each is checked against
 //! its own schedule, sizes and contents.
+//!
+//! A series with increments is not divided. `--max-age` applies to the job with the newest backup, and the others
+//! follow their own schedules. A scope that was used up to three times, and then no more, is no longer expected.
 
 use std::collections::BTreeMap;
 

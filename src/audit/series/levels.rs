@@ -3,6 +3,9 @@
 //! An archive that lacks the old files of the last full backup may be an increment, but an unmounted disk looks the
 //! same. It therefore needs a second sign: `--incremental`, a level in its name or label, or a label that names an
 //! earlier archive. The listings and the snapshot file of GNU tar need no such sign.
+//!
+//! It is also a sign if every archive of the series has only the latest changes of a larger tree. No sign counts for an
+//! archive that has nearly all files of the last full backup.
 
 use std::collections::BTreeSet;
 

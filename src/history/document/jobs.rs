@@ -10,6 +10,14 @@
 //! ```
 //! Each receipt carries the history of its job, so the result does not change when receipts are deleted.
 //!
+//! | difference between two backups | same job? |
+//! |---|---|
+//! | Their paths, exclusions or `--one-file-system` differ. | No |
+//! | Only a date in a path or pattern differs. | Yes |
+//! | A path is new, is gone, or was replaced by a newer file in its directory. | Yes, with the same `--keep` options |
+//! | They are dumps of databases whose names differ in more than a date. | No |
+//! | They are dumps without a name, and most tables differ or the commands take turns. | No |
+//!
 //! The doc comments of the types that derive `JsonSchema` become the descriptions in the published schemas.
 
 use std::cmp::Reverse;

@@ -5,6 +5,16 @@
 //! ```
 //! Files are grouped by how their fields behave over time, so a name needs no known format. Receipts and the user's
 //! tables and rules take precedence.
+//!
+//! | files | series |
+//! |---|---|
+//! | `shop-2026-12-01.tar.gz`, `shop-2026-12-02.tar.zst` | one |
+//! | `2026-12-01/db.sql.gz`, `2026-12-02/db.sql.gz` | one |
+//! | `shop.tar`, `shop.tar.1`, `shop.tar.2` | one, and `shop.tar` is the newest |
+//! | `web1-2026-12-01.tar`, `web2-2026-12-01.tar` | two, because both numbers return every night |
+//! | `backup-17.tar`, `backup-18.tar` | one, because the name has only generic words |
+//! | `vm-101.tar`, `vm-102.tar`, `vm-103.tar` | three, unless their times look like successive runs of one job |
+//! | An hour or a counter follows the date. | one, unless two values are in regular use at the same time |
 
 mod age_limit;
 mod dating;

@@ -1,4 +1,9 @@
 //! Gives each backup of a series its time, and sorts the backups.
+//!
+//! The sequence numbers in receipts give the order even if the clock was wrong. Between joined series, the times
+//! decide. Files without dates that were all modified at about the same time were probably copied, so they are ordered
+//! by their newest members, if the command has read those. A time that is more than a day in the future leaves an audit
+//! undecided, and `verify` uses the next source of a time instead.
 
 use jiff::Timestamp;
 use jiff::tz::TimeZone;

@@ -4,6 +4,17 @@
 //!
 //! A restore is a *copy* unless the dump shows that each database gets its original name. A name in a routine or view
 //! of a copy still leads to the live database, so the script refuses a server that has that database.
+//!
+//! | the dump | database that must have no content |
+//! |---|---|
+//! | Its header names its database, and a definition does too. | That database, whose name the dump keeps |
+//! | It does not state its database. | Each one that a definition names |
+//! | It gets a new name. | Each one that a routine can change or call. Reading one is only a warning. |
+//! | It is a copy, and a routine builds statements with `PREPARE` or `EXECUTE IMMEDIATE`. | Any |
+//! | A table, trigger or event names another database, except in a foreign key. | That database |
+//!
+//! If the dump does not state the character set of its database, the script takes that of the first table, or `utf8mb4`
+//! if there are routines.
 
 use std::collections::BTreeSet;
 

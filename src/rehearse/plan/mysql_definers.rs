@@ -1,4 +1,8 @@
 //! Provides the accounts with whose privileges the views, routines and triggers of a MySQL dump run.
+//!
+//! A definer that exists gets the rights that it has on the original database. Without such rights, only a locked
+//! account gets all. A missing one is created as a role or a locked account with privileges on the restored databases,
+//! unless that could lock out an existing account of the same name.
 
 use veritar_core::escaped_short;
 use veritar_probe::Account;

@@ -2,6 +2,17 @@
 //!
 //! A dump of one database goes into a new database, whichever database it names. Any other dump keeps its names, and is
 //! refused by a server that has data. A foreign table leads out of the new database, so its rows are left out.
+//!
+//! | situation | what the script does |
+//! |---|---|
+//! | The dump states the encoding, locale and settings of its database. | It restores them. |
+//! | The dump does not state the owner of its database. | It chooses the role that owns the most tables. |
+//! | The dump was made with `pg_dump --clean`. | It leaves out the `DROP` statements. |
+//! | The first superuser has another name than on the original server. | It grants memberships as the new one. |
+//! | A missing role acts during the restore, as for a materialized view. | It makes it a superuser until the end. |
+//!
+//! Without `--create`, SQL by `pg_dump` states only the encoding. The server needs the original encoding if names or
+//! the database `postgres` depend on it. A rehearsal always uses the default tablespace.
 
 use std::collections::BTreeSet;
 
