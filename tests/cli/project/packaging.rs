@@ -2,6 +2,7 @@
 
 use std::collections::BTreeSet;
 use std::fs;
+use std::path::{Path, PathBuf};
 
 use support::launch::{run, tool, veritar_path};
 use support::{program, root, scratch};
@@ -88,12 +89,39 @@ fn packages_install_the_same_files() {
     }
 }
 
-#[test]
-fn images_and_examples_name_this_version() {
-    let mention = regex::Regex::new(r"veritar(?:[-_:]|@v)(\d+\.\d+\.\d+)").unwrap();
-    for name in ["justfile", "examples/kubernetes.yaml", "docs/automation.md", "docs/reference/installation.md"] {
-        let text = fs::read_to_string(root().join(name)).unwrap();
-        let versions: BTreeSet<String> = mention.captures_iter(&text).map(|found| found[1].to_owned()).collect();
-        assert_eq!(Vec::from_iter(versions), [env!("CARGO_PKG_VERSION")], "{name}");
+/// The versions of veritar in the names of images, packages, tags and downloads, and in output.
+fn named_versions(text: &str) -> Vec<String> {
+    let mention = regex::Regex::new(r"(?:veritar(?:[-_: ]|@v)|`v|download/v)(\d+\.\d+\.\d+)").unwrap();
+    mention.captures_iter(text).map(|found| found[1].to_owned()).collect()
+}
+
+fn files_below(path: &Path) -> Vec<PathBuf> {
+    if !path.is_dir() {
+        return vec![path.to_owned()];
     }
+    fs::read_dir(path).unwrap().flat_map(|entry| files_below(&entry.unwrap().path())).collect()
+}
+
+#[test]
+fn every_example_names_this_version() {
+    let examples = "veritar:1.0.0 veritar_2.0.0-1.deb o/veritar@v3.0.0 `v4.0.0` download/v5.0.0/ dtr-backup-v2.7.0";
+    assert_eq!(named_versions(examples), ["1.0.0", "2.0.0", "3.0.0", "4.0.0", "5.0.0"]);
+
+    let places = ["README.md", "action.yml", "justfile", ".github", "docs", "examples", "packaging"];
+    let mut mentions = 0;
+    for file in places.iter().flat_map(|place| files_below(&root().join(place))) {
+        let bytes = fs::read(&file).unwrap();
+        for version in named_versions(&String::from_utf8_lossy(&bytes)) {
+            assert_eq!(version, env!("CARGO_PKG_VERSION"), "{}", file.display());
+            mentions += 1;
+        }
+    }
+    assert!(mentions >= 10, "only {mentions} versions found");
+}
+
+#[test]
+fn the_changelog_begins_with_this_version() {
+    let changelog = fs::read_to_string(root().join("CHANGELOG.md")).unwrap();
+    let newest = changelog.lines().find_map(|line| line.strip_prefix("## "));
+    assert_eq!(newest, Some(env!("CARGO_PKG_VERSION")));
 }
