@@ -105,8 +105,11 @@ pub fn with_single_file_rules(
         && given.iter().all(|set| !set.has_product_rules() && !set.adjusts_check_of(path))
         && let Some(archive_only) = find_built_in(ARCHIVE_ONLY)
     {
+        // A rule file only adds checks. Naming `none` or a vendor's check leaves just the check for damage.
+        let keeps_all_rules = !given.is_empty() && given.iter().all(|set| set.adds_to_products());
         for set in single_file_rules() {
-            sets.push(Arc::new(set.with_archive_rules_of(archive_only).in_role(Role::SingleFile)));
+            let set = if keeps_all_rules { RuleSet::clone(set) } else { set.with_archive_rules_of(archive_only) };
+            sets.push(Arc::new(set.in_role(Role::SingleFile)));
         }
     }
     (sets, selection)

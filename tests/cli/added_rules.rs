@@ -86,6 +86,18 @@ fn the_rules_of_a_product_are_only_left_out_on_request() {
 }
 
 #[test]
+fn a_rule_file_keeps_every_rule_of_a_single_file() {
+    let shell = Shell::new("printf '[[forbidden]]\\npath = \"x.lock\"\\n' > site.toml");
+    for file in ["good/shop.sql.gz", "good/shop.db.gz"].map(at) {
+        let strict = format!("veritar verify {file} --severity rule/not-encrypted=error");
+        let exit = |options: &str| shell.run(&format!("{strict} {options}")).0;
+        assert_eq!(exit(""), 1, "{file}");
+        assert_eq!(exit("--rules site.toml"), 1, "{file}");
+        assert_eq!(exit("--rules site.toml --rules none"), 0, "{file}");
+    }
+}
+
+#[test]
 fn a_required_file_needs_content() {
     let shell =
         Shell::new("mkdir -p site/cache; seq 99 > site/page; printf '[[entry]]\\npath = \"site/key\"\\n' > key.toml");
