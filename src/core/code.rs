@@ -783,8 +783,8 @@ codes! {
         "Compare the file with another copy, or check that no members are missing.";
     CPIO_TRAILING = "cpio/trailing-data", Damaged, Warning, Inconclusive,
         "trailing data after a cpio archive",
-        "Less than 32 KiB of trailing data may be harmless, because old programs fill up the last block of an archive with leftover bytes. Trailing data of 32 KiB or more may be another archive, which veritar has not checked. In that case, the finding is an error.",
-        "Find out what wrote the data at this offset. `veritar cat` writes the decoded archive, including that data.";
+        "The data may be another archive whose first header is damaged, so the end of the file counts as irregular. Old programs also fill up their last block with leftover bytes. Those are less than 32 KiB, so more data makes this finding an error.",
+        "Find out what wrote the data at this offset. `veritar cat` writes the decoded archive, including that data. If it is harmless, add `--severity cpio/trailing-data=info`.";
 
     // --- zip ---
     ZIP_TRUNCATED = "zip/truncated", Damaged, Error, Fail,

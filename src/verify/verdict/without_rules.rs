@@ -25,9 +25,7 @@ impl ReadOutcome {
     /// Reports a missing end marker or data after it. In both cases, members may be missing.
     pub(crate) fn irregular_end(&self, severities: &SeverityOverrides) -> Option<Finding> {
         let facts = self.copied.clone().unwrap_or_else(|| self.facts(0, None, None));
-        // Damage cannot imitate the trailer of a cpio, as zeros can the end of a tar. Old programs leave data after it.
-        let is_cpio = self.findings.iter().any(|finding| *finding.code == code::CPIO_TRAILING);
-        let is_irregular = facts.end_marker == EndMarker::Missing || (facts.trailing_bytes > 0 && !is_cpio);
+        let is_irregular = facts.end_marker == EndMarker::Missing || facts.trailing_bytes > 0;
         let is_explained = !facts.is_complete || self.all_findings().any(Finding::is_blocking);
         if !is_irregular || is_explained || is_irregular_end_accepted(&self.findings, severities) {
             return None;

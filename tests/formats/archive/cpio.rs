@@ -99,9 +99,18 @@ fn an_initramfs_is_read_through_all_its_archives() {
     }
     shell.fails("(cat early; gzip < newc | head -c -20) | veritar list -", 1, &["gzip/truncated"]);
     shell.fails("cat odc odc | veritar list -", 0, &["warning: cpio/further-archive"]);
-    // Leftovers in the last record are harmless, but much data may be an archive that was not read.
-    shell.fails("(cat odc; echo rest) | veritar list -", 0, &["warning: cpio/trailing-data"]);
     shell.fails("(cat early; seq 9000) | veritar list -", 3, &["error: cpio/trailing-data"]);
+}
+
+#[test]
+fn all_commands_agree_on_a_second_archive_with_a_damaged_header() {
+    let Some(shell) = archives() else { return };
+    shell.ok("echo first | cpio -o -H newc > one; echo third | cpio -o -H newc > two");
+    shell.ok("(cat one; printf X; tail -c +2 two) > both");
+    for command in ["verify --allow-unknown both", "list both", "cat both first", "extract both --to out"] {
+        assert_eq!(shell.run(&format!("veritar {command}")).0, 1, "{command}");
+        shell.ok(&format!("veritar {command} --severity cpio/trailing-data=info"));
+    }
 }
 
 #[test]
