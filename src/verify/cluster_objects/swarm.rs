@@ -100,9 +100,15 @@ impl SwarmFiles {
         Self { limits_for_objects: Some(limits.clone()), ..Self::default() }
     }
 
-    /// Whether a member may be the log or the key of a swarm.
-    pub(crate) fn may_be_of_swarm(path: &[u8]) -> bool {
+    /// Whether a path ends like that of the log or the key of a swarm. It need not be normalised.
+    pub(crate) fn has_suffix_of_swarm(path: &[u8]) -> bool {
         [b".wal", &b".snap"[..], KEY_FILE].iter().any(|end| path.ends_with(end))
+    }
+
+    /// Whether the member at the normalised `path` may be the log or the key of a swarm.
+    pub(super) fn may_be_of_swarm(path: &[u8]) -> bool {
+        let is_in_raft = base_name(parent_path(parent_path(path))) == b"raft";
+        path.ends_with(KEY_FILE) || (is_in_raft && Self::has_suffix_of_swarm(path))
     }
 
     /// Begins a member, and returns whether its content is needed.

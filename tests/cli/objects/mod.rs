@@ -185,6 +185,11 @@ fn a_key_and_an_image_can_be_spelled_as_their_servers_do() {
     let value = shell.ok(&format!("veritar extract -q --objects ucp.tgz {key} --to got; cat got/etcd{key}"));
     assert_eq!(shell.ok(&format!("veritar cat --objects ucp.tgz {key}")), value);
     shell.fails("veritar find stripe_key before.tar.zst", 1, &["add --objects"]);
+
+    // Many programs other than Docker have files with these suffixes.
+    shell.ok("mkdir app; echo 1 > app/state.wal; echo 2 > app/editor.snap; tar -czf app.tgz app");
+    let (code, _, errors) = shell.run("veritar find stripe_key app.tgz");
+    assert!(code == 1 && !errors.contains("--objects"), "{errors}");
 }
 
 #[test]
