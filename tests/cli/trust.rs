@@ -179,6 +179,9 @@ fn detached_signatures_count_like_those_in_a_message() {
         assert!(code == 1 && out.contains(expected), "{expected}: {out}");
         assert_eq!(verify(&[]).0, 0);
     }
+    write("backup.tar.sig", &detached(&bob, &tar));
+    let (_, out, _) = verify(&signed);
+    assert!(out.contains("not signed with any of them"), "{out}");
     // A copy in ASCII armor is no signature, and an armored signature is one.
     std::fs::remove_file(folder.path().join("backup.tar.sig")).unwrap();
     let armored = |kind, bytes: &[u8]| {

@@ -48,7 +48,8 @@ pub(crate) struct Audit {
     /// swarm,ucp.
     ///
     /// By default, veritar requires every part for which it finds a backup. A ucp backup also makes swarm required,
-    /// because UCP depends on Swarm. A dtr backup, or a backup of DTR's images, makes all four parts required.
+    /// because UCP depends on Swarm. A dtr backup, or a backup of DTR's images, makes all four parts required. MSR 3
+    /// needs only its metadata and its images.
     #[arg(long, value_name = "PARTS", value_delimiter = ',', ignore_case = true)]
     pub(crate) parts: Vec<PartName>,
     #[command(flatten)]

@@ -249,7 +249,10 @@ impl PendingSignature {
         if issuers.is_empty() {
             return (&code::OPENPGP_SIGNATURE_UNKNOWN, unknown);
         }
-        (&code::OPENPGP_SIGNATURE_BAD, format!("signature by {issuer} does not match the content"))
+        // Programs disagree on the line ends in binary data, so a text signature of an unchanged file may not match.
+        let advice =
+            if hash.is_text { "; a text signature does not suit binary data, so sign without --textmode" } else { "" };
+        (&code::OPENPGP_SIGNATURE_BAD, format!("signature by {issuer} does not match the content{advice}"))
     }
 }
 

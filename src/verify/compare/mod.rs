@@ -109,7 +109,7 @@ enum RecordContent {
 }
 
 /// The reason for [`RecordContent::UnknownAlgorithm`].
-const UNKNOWN_ALGORITHM: &str = "it lists the archive without a checksum";
+const UNKNOWN_ALGORITHM: &str = "it lists the archive without a checksum of a kind that veritar knows";
 
 /// The recorded size and digests of an archive file. At least one of them is set.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]

@@ -421,7 +421,10 @@ impl ReadOutcome {
         }
 
         let is_message = self.layers.iter().any(|layer| layer.format == Format::OpenPgp);
-        let problem = if is_message {
+        let rejections =
+            [&code::OPENPGP_SIGNATURE_BAD, &code::OPENPGP_SIGNATURE_DOUBTFUL, &code::OPENPGP_SIGNATURE_UNKNOWN];
+        let has_signature = self.all_findings().any(|finding| rejections.contains(&finding.code));
+        let problem = if is_message || has_signature {
             "not signed with any of them"
         } else {
             "not signed: it is not an OpenPGP message, and there is no signature file next to it"

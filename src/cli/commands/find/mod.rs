@@ -103,8 +103,7 @@ pub(crate) struct FindArgs {
     digest: Vec<PathBuf>,
     /// Also search inner archives, compressed members and documents
     ///
-    /// In a document, the names of sheets and the targets of links are not searched. The dates and numbers of an XLSX
-    /// file are searched as they are stored, without their format.
+    /// In a document, the names of sheets, the targets of links and the dates in cells are searched too.
     #[arg(long)]
     nested: bool,
     /// Search the objects of a cluster instead of the files
