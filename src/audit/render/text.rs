@@ -233,16 +233,15 @@ fn write_later_archives(out: &mut dyn TextWriter, audit: &Audit) -> io::Result<(
 
     let LaterArchives { count, passed_over } = &audit.later_archives;
     let Some(before) = audit.options.before.filter(|_| *count > 0) else { return Ok(()) };
-    let later = counted_as(*count, "later archive was", "later archives were");
+    let later = counted_as(*count, "archive after that point was", "archives after that point were");
     out.prose("", &format!("This is the last point before {}; {later} ignored.", before.strftime(TIME_FORMAT)))?;
     if passed_over.is_empty() {
         return Ok(());
     }
     let names = passed_over[..passed_over.len().min(MAX_NAMES)].join(", ");
     let more = if passed_over.len() > MAX_NAMES { ", …" } else { "" };
-    let subject =
-        counted_as(passed_over.len(), "of them was made in time, but is", "of them were made in time, but are");
-    out.prose("", &format!("{subject} damaged, incomplete or without a set: {names}{more}"))
+    let subject = counted_as(passed_over.len(), "of them is", "of them are");
+    out.prose("", &format!("{subject} from before that time, but damaged, incomplete or without a set: {names}{more}"))
 }
 
 /// Writes the clusters that were left out.
