@@ -784,7 +784,7 @@ codes! {
     CPIO_TRAILING = "cpio/trailing-data", Damaged, Warning, Inconclusive,
         "trailing data after a cpio archive",
         "The data may be another archive whose first header is damaged, so the end of the file counts as irregular. Old programs also fill up their last block with leftover bytes. Those are less than 32 KiB, so more data makes this finding an error.",
-        "Find out what wrote the data at this offset. `veritar cat` writes the decoded archive, including that data. If it is harmless, add `--severity cpio/trailing-data=info`.";
+        "Find out what wrote the data at this offset. `veritar cat` writes the decoded archive, including that data.";
 
     // --- zip ---
     ZIP_TRUNCATED = "zip/truncated", Damaged, Error, Fail,
