@@ -103,7 +103,11 @@ impl Directory {
         observed.findings.into_iter().for_each(|finding| receipt.add_warning(finding));
         let census = is_comparable.then_some(observed.census);
         receipt.set_content_bytes(observed.content_bytes, None, None);
-        let baseline = series.baseline(&receipt, |archive| self.receipts.get(archive)?.baseline.clone());
+        let baseline = series.baseline(&receipt, |archive| {
+            let mut stored = self.receipts.get(archive)?.baseline.clone()?;
+            stored.unpack().unwrap();
+            Some(stored)
+        });
         receipt.compare(baseline, None, census.as_ref(), true, &run.choices.for_series(|series| series == SERIES));
 
         self.receipts.insert(name.clone(), receipt.clone());
