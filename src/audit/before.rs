@@ -31,7 +31,9 @@ pub(crate) fn remove_later_backups(
     };
 
     let is_kept: Vec<bool> = records.iter().map(|record| !is_later(&record.source, record.taken())).collect();
-    let removed = records.iter().zip(&is_kept).filter(|(record, is_kept)| !**is_kept && !record.is_deleted).count();
+    // The backups of a series that the user has not selected are removed too, but are not reported.
+    let is_reported = |record: &&ArchiveRecord| later.contains(&record.source) && !kept.contains(&record.source);
+    let removed = records.iter().filter(is_reported).filter(|record| !record.is_deleted).count();
     let mut decisions = is_kept.iter();
     records.retain(|_| decisions.next() == Some(&true));
     packed.retain(&is_kept);

@@ -132,3 +132,30 @@ fn an_earlier_audit_names_what_it_passes_over_and_misses_no_night() {
     assert!(!report.to_string().contains("audit/missed"), "{report}");
     assert!(shell.ok(&line).contains(&name(10)));
 }
+
+#[test]
+fn an_earlier_audit_counts_only_the_later_archives_of_the_selected_series() {
+    let nights: String = (14..=DAYS).map(|day| format!("echo {day} >> data/log; night {}\n", name(day))).collect();
+    let other_nights: String = (14..=DAYS)
+        .map(|day| format!("seq {day}000 > wiki; tar -czf b/wiki-2030-01-{day}T020000Z.tar.gz wiki\n"))
+        .collect();
+    let shell = Shell::new(&format!("{}{nights}{other_nights}", site()));
+
+    // The nights of the 18th, 19th and 20th follow.
+    let report = shell.ok(&format!("{AUDIT} --series 'shop-*' --before 2030-01-18"));
+    assert!(report.contains("; 3 archives after that point"), "{report}");
+}
+
+#[test]
+fn a_night_that_no_audit_has_seen_is_not_called_missed_for_certain() {
+    let nights = |days: std::ops::RangeInclusive<usize>| -> String {
+        days.map(|day| format!("echo {day} >> data/log; night {}\n", name(day))).collect()
+    };
+    let shell = Shell::new(&format!("{}{}", site(), nights(10..=16)));
+    shell.ok("veritar audit b --at 2030-01-16T08:00:00Z --results r");
+
+    // Retention keeps three archives, so the 17th is gone before the next audit.
+    shell.ok(&format!("{NIGHT}\n{}rm b/shop-2030-01-1[0-7]*", nights(17..=DAYS)));
+    let report = shell.ok(&format!("{AUDIT} --results r"));
+    assert!(report.contains("2030-01-17, or it was deleted before an audit had stored it"), "{report}");
+}
