@@ -13,7 +13,7 @@ use veritar_core::{Entry, EntryKind};
 use veritar_history::document::{
     ArchiveRecord, KeptArchive, LevelBasis, Overall, PathPresence, Receipt, Report, RunFinding, Scope,
 };
-use veritar_history::{ArchivedFiles, Census, CensusTaker, ItemChoices};
+use veritar_history::{ArchivedFiles, Baseline, Census, CensusTaker, ItemChoices};
 
 use super::commands::check_commands;
 use super::oracle::kept_by_options;
@@ -103,11 +103,7 @@ impl Directory {
         observed.findings.into_iter().for_each(|finding| receipt.add_warning(finding));
         let census = is_comparable.then_some(observed.census);
         receipt.set_content_bytes(observed.content_bytes, None, None);
-        let baseline = series.baseline(&receipt, |archive| {
-            let mut stored = self.receipts.get(archive)?.baseline.clone()?;
-            stored.unpack().unwrap();
-            Some(stored)
-        });
+        let baseline = series.baseline(&receipt, |archive| self.receipts.get(archive)?.baseline.as_ref().map(unpacked));
         receipt.compare(baseline, None, census.as_ref(), true, &run.choices.for_series(|series| series == SERIES));
 
         self.receipts.insert(name.clone(), receipt.clone());
@@ -168,4 +164,11 @@ pub fn archived_files(files: &Files) -> ArchivedFiles {
         archived.add(&entry);
     }
     archived
+}
+
+/// Returns a stored baseline with its items, as a backup loads it.
+pub fn unpacked(stored: &Baseline) -> Baseline {
+    let mut baseline = stored.clone();
+    baseline.unpack().unwrap();
+    baseline
 }

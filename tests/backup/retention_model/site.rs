@@ -15,6 +15,7 @@ use veritar_history::document::{ArchiveRecord, Boot, LevelBasis, Machine, Overal
 use veritar_history::{Baseline, Census, CensusTaker, DatabaseSize, ItemChoices};
 
 use super::commands::check_commands;
+use super::directory::unpacked;
 use super::oracle::check_deletion;
 use super::world::{Archive, Dump, Event, HOUR, Host, World};
 
@@ -162,7 +163,7 @@ impl Site {
         self.warnings.extend(receipt.warnings.drain(..).chain(comparison.changed_since));
 
         if self.blindness != Blindness::Census {
-            let baseline = series.baseline(&receipt, |archive| self.baselines.get(archive).cloned());
+            let baseline = series.baseline(&receipt, |archive| self.baselines.get(archive).map(unpacked));
             receipt.compare(baseline, None, Some(&census(&host)), true, &ItemChoices::default());
             self.baselines.extend(receipt.baseline.clone().map(|baseline| (receipt.archive.clone(), baseline)));
             self.warnings.append(&mut receipt.warnings);
