@@ -27,6 +27,8 @@ impl Report {
 
     /// Writes the report of `veritar verify --format json`. `veritar schema report` prints its JSON Schema.
     ///
+    /// The advice for a damaged archive lacks the command that saves its data, which repeats options of the program.
+    ///
     /// # Errors
     /// Fails if `out` does.
     pub fn write_json(&self, mut out: impl Write) -> io::Result<()> {

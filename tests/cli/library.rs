@@ -96,6 +96,16 @@ fn whole_corpus() -> Vec<String> {
     files.map(|file| file.unwrap().path().to_str().unwrap().to_owned()).collect()
 }
 
+/// Only the program's advice has a command that saves the data of the archive at `path`, with the user's options.
+fn replace_rescue_advice(of_command: &mut Value, of_library: &Value, path: &str) {
+    let Some(findings) = of_command["archives"][0].get_mut("findings").and_then(Value::as_array_mut) else { return };
+    for (index, finding) in findings.iter_mut().enumerate() {
+        if finding["help"].as_str().is_some_and(|advice| advice.contains(path)) {
+            finding["help"] = of_library["archives"][0]["findings"][index]["help"].clone();
+        }
+    }
+}
+
 #[test]
 #[ignore = "nightly: reads the whole corpus four times"]
 fn the_library_and_the_command_agree_on_the_whole_corpus() {
@@ -106,8 +116,9 @@ fn the_library_and_the_command_agree_on_the_whole_corpus() {
         let (mut verified, mut audited) = (Vec::new(), Vec::new());
         if let Ok(report) = veritar::verify_with_report(path, &options(), secrets) {
             report.write_json(&mut verified).unwrap();
-            different
-                .extend((without_times(&verified) != report_of(&["verify", path])).then(|| format!("verify {path}")));
+            let (verified, mut expected) = (without_times(&verified), report_of(&["verify", path]));
+            replace_rescue_advice(&mut expected, &verified, path);
+            different.extend((verified != expected).then(|| format!("verify {path}")));
         }
         veritar::audit([path], &AuditOptions::new(options()), secrets).unwrap().write_json(&mut audited).unwrap();
         different.extend((without_times(&audited) != report_of(&["audit", path])).then(|| format!("audit {path}")));

@@ -39,7 +39,7 @@ if name == "github-actions.yml" or ".github" in path:
 elif name == "gitlab-ci.yml":
     document = yaml.safe_load(text)
     check(document, folder, "check_jsonschema", VENDOR + "gitlab-ci.json")
-    commands = document["verify-backups"]["script"]
+    commands = document["audit-backups"]["script"]
 elif name == "kubernetes.yaml":
     document = yaml.safe_load(text)
     check(document, folder, "kubernetes_validate", KUBERNETES, "io.k8s.api.batch.v1.CronJob")
