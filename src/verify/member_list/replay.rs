@@ -5,7 +5,7 @@ use std::ops::ControlFlow;
 
 use veritar_archive::tar::{ByteCounts, EndMarker};
 use veritar_archive::{Sink as _, SkipAllSink, WalkSummary};
-use veritar_core::{Entry, Finding, OtherTimes};
+use veritar_core::{Entry, Finding, OtherTimes, code};
 use veritar_envelope::Format;
 use zstd_safe::DCtx;
 
@@ -81,15 +81,18 @@ impl StoredList {
         let end = read_blocks(&mut *self.input, filter, receive);
         let end = end.map_err(|error| Error::Input { archive: self.archive.clone(), error })?;
 
-        // The list does not keep the layout of the archive, which no command shows without reading it.
+        let is_stopped = end.is_none();
+        let (tally, findings) = end.unwrap_or_default();
+
+        // The list does not keep the layout of the archive, but its findings show an irregular end.
+        let lacks_end_marker = findings.iter().any(|finding| finding.code == &code::TAR_END_MISSING);
         let summary = WalkSummary {
             counts: ByteCounts::default(),
-            end_marker: EndMarker::Complete,
+            end_marker: if lacks_end_marker { EndMarker::Missing } else { EndMarker::Complete },
             is_complete: true,
-            is_stopped: end.is_none(),
+            is_stopped,
             format: Format::Tar,
         };
-        let (tally, findings) = end.unwrap_or_default();
         let outcome = ReadOutcome {
             archive: self.archive,
             findings,

@@ -490,12 +490,16 @@ impl ReadOutcome {
         self.layers.iter().flat_map(|layer| &layer.findings).chain(&self.findings)
     }
 
+    /// Returns the finding about data after the end-of-archive marker.
+    pub(crate) fn trailing_data(&self) -> Option<&Finding> {
+        let codes = [&code::TAR_TRAILING, &code::TAR_SECOND_ARCHIVE, &code::TAR_LONE_ZERO_BLOCK, &code::CPIO_TRAILING];
+        self.findings.iter().find(|finding| codes.contains(&finding.code))
+    }
+
     /// Returns the size of the data after the end-of-archive marker, or 0 if only zeros follow it.
     #[must_use]
     pub fn trailing_bytes(&self) -> u64 {
-        let codes = [&code::TAR_TRAILING, &code::TAR_SECOND_ARCHIVE, &code::TAR_LONE_ZERO_BLOCK, &code::CPIO_TRAILING];
-        let trailing = self.findings.iter().find(|finding| codes.contains(&finding.code));
-        match (trailing, self.summary) {
+        match (self.trailing_data(), self.summary) {
             (Some(finding), Some(summary)) => {
                 summary.counts.total_bytes().saturating_sub(finding.location.offset.unwrap_or_default())
             }

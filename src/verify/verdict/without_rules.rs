@@ -25,7 +25,9 @@ impl ReadOutcome {
     /// Reports a missing end marker or data after it. In both cases, members may be missing.
     pub(crate) fn irregular_end(&self, severities: &SeverityOverrides) -> Option<Finding> {
         let facts = self.copied.clone().unwrap_or_else(|| self.facts(0, None, None));
-        let is_irregular = facts.end_marker == EndMarker::Missing || facts.trailing_bytes > 0;
+        // A stored list has the finding about trailing data, but not its size.
+        let has_trailing_data = facts.trailing_bytes > 0 || self.trailing_data().is_some();
+        let is_irregular = facts.end_marker == EndMarker::Missing || has_trailing_data;
         let is_explained = !facts.is_complete || self.all_findings().any(Finding::is_blocking);
         if !is_irregular || is_explained || is_irregular_end_accepted(&self.findings, severities) {
             return None;

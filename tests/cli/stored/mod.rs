@@ -95,6 +95,21 @@ fn lists_of_the_corpus_give_the_same_answers() {
 }
 
 #[test]
+fn a_stored_list_does_not_hide_an_irregular_end() {
+    // The first two blocks are the header and the content of the first file.
+    let shell = Shell::new(
+        "echo 1 > first; echo 2 > second; tar -cf intact.tar first second
+        head -c 1024 intact.tar > truncated.tar; { cat intact.tar; seq 9000 | head -c 10240; } > trailing.tar",
+    );
+    for archive in ["truncated.tar", "trailing.tar"] {
+        for command in [format!("list {archive}"), format!("find first {archive}")] {
+            let exit = || shell.run(&format!("veritar {command} --results r")).0;
+            assert_eq!([exit(), exit()], [1, 1], "{command}");
+        }
+    }
+}
+
+#[test]
 fn lists_of_many_blocks_give_the_same_answers() {
     let shell = Shell::new("mkdir b");
     let mut archive = tar::Builder::new(Vec::new());
