@@ -105,7 +105,7 @@ fn an_initramfs_is_read_through_all_its_archives() {
 #[test]
 fn all_commands_agree_on_a_second_archive_with_a_damaged_header() {
     let Some(shell) = archives() else { return };
-    shell.ok("echo first | cpio -o -H newc > one; echo third | cpio -o -H newc > two");
+    shell.ok("seq 9 > first; seq 5 > third; echo first | cpio -o -H newc > one; echo third | cpio -o -H newc > two");
     shell.ok("(cat one; printf X; tail -c +2 two) > both");
     for command in ["verify --allow-unknown both", "list both", "cat both first", "extract both --to out"] {
         assert_eq!(shell.run(&format!("veritar {command}")).0, 1, "{command}");

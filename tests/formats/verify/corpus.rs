@@ -123,6 +123,8 @@ fn outcome_is_independent_of_chunk_sizes_and_threads(part: usize) {
             // Only a file has a name, whose suffix can be wrong or can suggest that it is no backup.
             from_file.facts.other_file = expected.facts.other_file;
             from_file.findings.retain(|finding| finding.code != &code::WRAPPER_SUFFIX);
+            // Only a file has a directory in which rules can look for sidecar files.
+            from_file.facts.requested_files = None;
             assert_eq!(from_file, expected, "{name} as a file on {threads} threads");
         }
         // The Raft logs of a Swarm have 64 MB of zeros, and are read in fewer ways to save time.

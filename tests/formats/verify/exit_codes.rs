@@ -46,7 +46,10 @@ fn no_reader_passes_what_may_differ() {
             continue;
         }
         shell.write("archive", &damaged.bytes);
-        for command in ["list", "cat", "extract --to out"] {
+        // Only an extraction looks into the members. To the other commands, the container of this row is intact.
+        let is_inner_damage = damaged.row.contains("in a member that is an archive");
+        let commands = if is_inner_damage { &["extract --to out"][..] } else { &["list", "cat", "extract --to out"] };
+        for command in commands {
             let (code, _, error) = shell.run(&format!("rm -rf out; veritar {command} {input} > /dev/null"));
             assert!(matches!(code, 1 | 3), "{command}: {} / {}: {code} {error}", damaged.row, damaged.column);
         }

@@ -77,10 +77,12 @@ fn runs_share_an_audit_through_a_store() {
         // For each archive one that reads it, and two that write its result; or one that reads a result.
         let mut requests = proxy.requests();
         requests.retain(|request| !request.contains("list-type=2"));
-        // Only the first run reads the other files in the folder.
+        // Only the first run reads the other files in the directory. The search reads each once. So does the
+        // verification of each archive whose name it begins with, because it may be a checksum file. Those are at most
+        // two, as for `a.tar.pgp.expect`.
         let before = requests.len();
         requests.retain(|request| !request.ends_with(".expect"));
-        assert_eq!(before - requests.len(), expected);
+        assert!((expected..=3 * expected).contains(&(before - requests.len())), "{before} requests");
         // A run searches twice, and reads the list of those files each time. Only the first run writes that list.
         let before = requests.len();
         requests.retain(|request| !request.ends_with(".kinds"));

@@ -9,7 +9,7 @@ use support::openpgp::{Gpg, files};
 use support::{by_tier, corpora, corpus, has_root, is_nightly, passphrase, program};
 
 use super::site::{Run, Site, program_path};
-use super::tree::{Tree, now};
+use super::tree::{Property, Tree, now};
 use crate::verify::gallery::declare_shared_programs;
 
 const GALLERY_CONTENT: &str = include_str!("../gallery/content.sh");
@@ -108,7 +108,9 @@ impl Comparison {
 
         let end = now();
         let trees = ["ours", "gnu", "bsd"].map(|directory| Tree::of(&self.site.path(directory)));
-        let [ours, gnu, bsd] = trees.map(|tree| tree.without_times_between(start, end));
+        // The target of an encrypted archive is private.
+        let is_private_mode = |path: &str, property| has_layer("openpgp") && path == "." && property == Property::Mode;
+        let [ours, gnu, bsd] = trees.map(|tree| tree.without_times_between(start, end).without(is_private_mode));
         self.compared += 1;
         self.agreed += usize::from(gnu == bsd);
         let differences = ours.differences_from_both(&gnu, &bsd);
