@@ -55,5 +55,7 @@ fn no_reader_passes_what_may_differ() {
         }
         compared += 1;
     }
-    assert!(compared >= 10, "only {compared} archives");
+    // Without the programs that compress and encrypt, the matrix has hardly more than plain tars.
+    let least_compared = if matrix::has_all_columns() { 10 } else { 5 };
+    assert!(compared >= least_compared, "only {compared} archives");
 }

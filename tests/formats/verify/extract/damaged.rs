@@ -13,6 +13,9 @@ use super::site::{NONE, Site};
 use super::tree::{Tree, now};
 use crate::verify::matrix;
 
+/// The errors about an archive in spite of which the manual promises the files.
+const HOLDING_NOTHING_BACK: [&str; 3] = ["tar/partial-block", "compressed/zeros", "source/unproved"];
+
 /// Whether a verification fails that looks neither at the content of members nor at the rules of a product.
 fn fails_on_layers_or_container(archive: &[u8]) -> bool {
     let options = VerifyOptions {
@@ -53,8 +56,14 @@ fn no_target_appears_for_the_damage_matrix() {
                 tree(target).assert_equals(&tree("expected"), &case);
             }
             extracted += 1;
+        } else if !run.report["extracted"].is_null() {
+            let findings = run.report["findings"].as_array().unwrap();
+            let mut errors = findings.iter().filter(|finding| finding["severity"] == "error");
+            let holds_nothing_back = errors.all(|error| HOLDING_NOTHING_BACK.iter().any(|code| error["code"] == *code));
+            assert!(matches!(run.code, Some(1 | 3)) && holds_nothing_back, "{case}: {}", run.text);
+            extracted += 1;
         } else {
-            assert!(matches!(run.code, Some(1 | 3)) && run.report["extracted"].is_null(), "{case}: {}", run.text);
+            assert!(matches!(run.code, Some(1 | 3)), "{case}: {}", run.text);
             assert_eq!(site.names("place"), ["existing"], "{case}");
             assert_eq!(site.names("place/existing"), NONE, "{case}");
             assert!(fails_on_layers_or_container(&damaged.bytes), "{case} was refused without reason: {}", run.text);
