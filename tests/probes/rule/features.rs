@@ -319,8 +319,10 @@ fn severities_are_applied_or_refused_for_every_code() {
         if code == &&code::TAR_ZEROS_AT_END {
             continue;
         }
-        // These need other archives, and are tested in `cli/own_rules`.
-        if [&code::RULE_PARENT_DIRECTORY, &code::RULE_EMPTY, &code::RULE_UNCHECKED].contains(code) {
+        // These need other archives, and are tested in `cli/own_rules` and `cli/inputs`.
+        let need_other_archives =
+            [&code::RULE_PARENT_DIRECTORY, &code::RULE_EMPTY, &code::RULE_UNCHECKED, &code::RULE_FORBIDDEN_BELOW];
+        if need_other_archives.contains(code) {
             continue;
         }
         let is_of_the_reader =
