@@ -57,6 +57,9 @@ pub(crate) fn seeds() -> Seeds {
         }
         seeds.push(seed);
     }
+    // Images in several roots, of which the limit `references` drops one while later members wait for their results.
+    let (images, next_root) = ([2, 7, 0], |host| [11, 0, host]);
+    seeds.push([&[0, 4, 91, 0][..], &next_root(1), &images, &next_root(2), &images, &images].concat());
     seeds
 }
 

@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use veritar_core::{Entry, to_usize};
+use veritar_core::{Entry, to_u64, to_usize};
 use veritar_history::document::Blob;
 use veritar_probe::{DigestScope, EarlyFile, ProbeResult};
 use veritar_rule::ProbeRequest;
@@ -151,7 +151,13 @@ impl Verifier<'_> {
         }
     }
 
+    /// Takes the finished members from the queue, and waits for those whose results the rules need now.
     pub(super) fn add_ready_members(&mut self) {
+        while to_u64(self.members_with_results) > self.evaluator.max_late_results()
+            && let Ok(Some((member, digests))) = self.queue.wait()
+        {
+            self.add_member(member, digests);
+        }
         while !self.queue.is_empty()
             && let Some((member, digests)) = self.queue.ready()
         {
