@@ -72,7 +72,10 @@ impl ReadMembers {
 
     /// Returns the member that contains `offset`, with its index.
     fn at(&self, offset: u64) -> Option<(usize, &ReadMember)> {
-        let index = self.members.partition_point(|member| member.range.end <= offset);
+        // The directory nearly always has the order of the members, which saves the search.
+        let is_next = self.members.get(self.next_index).is_some_and(|next| next.range.start == offset);
+        let index =
+            if is_next { self.next_index } else { self.members.partition_point(|member| member.range.end <= offset) };
         self.members.get(index).filter(|member| member.range.contains(&offset)).map(|member| (index, member))
     }
 

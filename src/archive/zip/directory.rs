@@ -69,6 +69,13 @@ impl Directory {
     pub(crate) fn at(&self, offset: u64) -> Option<&EntryPlace> {
         self.starting_from(offset).first().filter(|entry| entry.offset == offset)
     }
+
+    /// Like [`Self::at`], but without a search if the entry has the `expected` index.
+    pub(crate) fn at_expected(&self, offset: u64, expected: usize) -> Option<&EntryPlace> {
+        let (before, rest) = self.entries.split_at_checked(expected).unwrap_or_default();
+        let is_first = before.last().is_none_or(|previous| previous.offset < offset);
+        rest.first().filter(|entry| is_first && entry.offset == offset).or_else(|| self.at(offset))
+    }
 }
 
 /// Returns the first offset of a local header that equals `offset` modulo 4 GiB.

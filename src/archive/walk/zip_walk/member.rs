@@ -58,11 +58,12 @@ impl ZipWalk<'_> {
         let header_segment = Segment { offset, bytes: self.layer.position() - offset, kind: "member header" };
         // Salvaging can return to bytes that have already been counted.
         self.counts.header_bytes += self.layer.position().saturating_sub(self.counts.total_bytes());
+        let index = to_usize(self.counts.members);
         self.counts.members += 1;
 
         let is_in_memory = self.layer.is_in_memory();
         let rest = self.layer.peek(1)?;
-        let central = self.directory.and_then(|directory| directory.at(offset)?.read(rest));
+        let central = self.directory.and_then(|directory| directory.at_expected(offset, index)?.read(rest));
         let central = central.as_ref();
         // The sizes and the type are only taken from an entry that agrees with the local header.
         let is_contradicted = central.zip(header.sums).is_some_and(|(central, sums)| central.sums != sums);
