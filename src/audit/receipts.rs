@@ -127,6 +127,11 @@ fn summarize_series(
     let mut summaries = Vec::new();
     for (receipt, index) in series.iter().filter(|(_, index)| *index < existing) {
         let mut summary = ReceiptSummary::from((**receipt).clone());
+        if let Some(baseline) = &mut summary.baseline {
+            let later = receipts().filter(|later| later.has_passed() && later.is_after(receipt));
+            let later = later.filter_map(|later| later.baseline.as_ref());
+            baseline.losses.retain(|loss| !(loss.is_fault() && later.clone().any(|later| later.has_accepted(loss))));
+        }
         summary.ended = decisions.has_ended(receipt);
         summary.former_series = (receipt.family != id.name).then(|| receipt.family.clone());
         summary.job = jobs.series_job(receipt);

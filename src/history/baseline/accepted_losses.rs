@@ -7,7 +7,29 @@ use super::sealing::sealed;
 use super::tracked::Tracked;
 use crate::census::{ItemKind, ancestors};
 
+/// Each receipt of a series repeats this many of the losses that were accepted later.
+const MAX_ACCEPTED_LATER: usize = 256;
+
 impl Baseline {
+    /// Remembers which severe losses of the latest backup the next one accepts.
+    pub(super) fn remember_accepted(&mut self, choices: &ItemChoices) {
+        let accepted = self.losses.iter().filter(|loss| loss.is_severe && self.is_covered(loss, choices));
+        let accepted: Vec<_> = accepted.map(|loss| (loss.name.clone(), loss.last.time)).collect();
+        if accepted.is_empty() {
+            return;
+        }
+        let mut earlier: Vec<_> = std::mem::take(&mut self.accepted_later).into_iter().collect();
+        earlier.sort_by_key(|(_, last)| *last);
+        let excess = (earlier.len() + accepted.len()).saturating_sub(MAX_ACCEPTED_LATER);
+        self.accepted_later = earlier.into_iter().chain(accepted).skip(excess).collect();
+    }
+
+    /// Whether this backup or one before it has accepted a `loss` that an earlier backup reported.
+    pub fn has_accepted(&self, loss: &Loss) -> bool {
+        let name = if loss.is_sealed { loss.name.as_str().into() } else { self.stored_name(&loss.name) };
+        self.accepted_later.get(name.as_ref()) == Some(&loss.last.time)
+    }
+
     /// Removes the `accepted` items from the list of losses, as the next backup will.
     pub fn hide_losses(&mut self, accepted: &[AcceptedLoss]) {
         let mut losses = std::mem::take(&mut self.losses);

@@ -70,6 +70,11 @@ pub struct Baseline {
     #[serde(skip_serializing_if = "BTreeMap::is_empty")]
     #[schemars(with = "BTreeMap<String, String>")]
     pub(super) accepted_databases: BTreeMap<String, Timestamp>,
+    /// The latest severe losses that were accepted after a backup had reported them, each with the time of the last
+    /// backup that had the item (RFC 3339).
+    #[serde(skip_serializing_if = "BTreeMap::is_empty")]
+    #[schemars(with = "BTreeMap<String, String>")]
+    pub(super) accepted_later: BTreeMap<String, Timestamp>,
     ancestry: Ancestry,
     /// The baselines of joined series, with the items that no later backup has had. They stay separate because their
     /// names can have another salt.
@@ -200,8 +205,9 @@ impl Baseline {
         if self.salt.is_none() {
             self.items =
                 std::mem::take(&mut self.items).into_iter().map(|(name, item)| (sealed(&name, salt), item)).collect();
-            let accepted = std::mem::take(&mut self.accepted_databases);
-            self.accepted_databases = accepted.into_iter().map(|(name, time)| (sealed(&name, salt), time)).collect();
+            for accepted in [&mut self.accepted_databases, &mut self.accepted_later] {
+                *accepted = accepted.iter().map(|(name, time)| (sealed(name, salt), *time)).collect();
+            }
             for SupersededLoss { loss, .. } in &mut self.superseded {
                 loss.name = sealed(&loss.name, salt);
                 loss.is_sealed = true;
@@ -274,6 +280,7 @@ impl Baseline {
         let census = &*census.with_all_items();
         let is_in_joined = |name: &&String| self.joined.iter().any(|joined| joined.knows(name));
         let taken_over: BTreeSet<&String> = census.items.keys().filter(is_in_joined).collect();
+        self.remember_accepted(choices);
         self.add_to_joined(census, &backup, choices);
 
         let mut stored = Cow::Borrowed(census);
