@@ -34,14 +34,31 @@ pub(crate) fn remove_later_backups(
     // The backups of a series that the user has not selected are removed too, but are not reported.
     let is_reported = |record: &&ArchiveRecord| later.contains(&record.source) && !kept.contains(&record.source);
     let removed = records.iter().filter(is_reported).filter(|record| !record.is_deleted).count();
+    keep_accepted_drops(records);
     let mut decisions = is_kept.iter();
     records.retain(|_| decisions.next() == Some(&true));
     packed.retain(&is_kept);
     observed.skipped.retain(|file| !is_later(&file.path, file.modified));
+
+    let with_omissions = cutoffs().filter(|cutoff| !cutoff.passed_over.is_empty());
+    observed.with_omitted_successors = with_omissions.flat_map(|cutoff| cutoff.kept.clone()).collect();
 
     // What has happened to a job since then says nothing about its earlier backups.
     for receipt in records.iter_mut().filter_map(|record| record.receipt.as_mut()) {
         (receipt.vanished_successor, receipt.failed_successor) = (None, None);
     }
     LaterArchives { count: removed, passed_over: cutoffs().flat_map(|cutoff| cutoff.passed_over.clone()).collect() }
+}
+
+/// Lets each receipt of a shrunk backup say whether a later one, which is about to be removed, has accepted its size.
+fn keep_accepted_drops(records: &mut [ArchiveRecord]) {
+    let receipts = records.iter().filter_map(|record| record.receipt.as_ref());
+    let accepted: BTreeSet<(String, Timestamp)> =
+        receipts.filter_map(|receipt| Some((receipt.series.clone(), receipt.accepted_shrinkage?))).collect();
+    for receipt in records.iter_mut().filter_map(|record| record.receipt.as_mut()) {
+        let mut drops = receipt.shrinkage.iter().chain(&receipt.key_shrinkage).filter_map(|drop| drop.since);
+        if let Some(since) = drops.find(|since| accepted.contains(&(receipt.series.clone(), *since))) {
+            receipt.accepted_shrinkage = Some(since);
+        }
+    }
 }

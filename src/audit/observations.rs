@@ -19,6 +19,8 @@ pub(crate) struct Observations {
     pub(crate) links: BTreeSet<String>,
     /// The names of the deleted and the rejected archives whose series the user has ended.
     pub(crate) ended: BTreeSet<String>,
+    /// With `--before`, the paths of the archives whose series has later backups before that time, which were left out.
+    pub(crate) with_omitted_successors: BTreeSet<String>,
     /// Whether the records include the deleted archives that earlier audits have seen.
     pub(crate) has_history: bool,
 }

@@ -263,7 +263,9 @@ fn deleted_entry(name: &str, json: &[u8], scope: &Scope<'_>) -> Evidence {
     let file = if entry.has_history { StoredFile::Entry(name.to_owned()) } else { StoredFile::EarlierEntry };
     let is_old = entry.age() > MAX_AGE;
     match entry.archive {
-        Some(record) => Evidence::Trace(Trace::new(entry.path, record, file)),
+        Some(record) => {
+            Evidence::Trace(Trace::new(entry.path, ArchiveRecord { verified: Some(entry.time), ..record }, file))
+        }
         None if is_old => Evidence::Redundant(file),
         None => Evidence::Irrelevant,
     }

@@ -271,7 +271,8 @@ impl Results {
         let Some(report) = entry.archive.as_ref() else { return true };
         // With other settings, the report may be about another part of the path. That of an inner archive has no time.
         let is_whole_file = self.inside.is_empty() && report.modified.is_some() && !report.packaging().is_directory();
-        !(is_whole_file || entry.settings == self.settings_for(archive)) || self.add_to_history(archive, report)
+        !(is_whole_file || entry.settings == self.settings_for(archive))
+            || self.add_to_history(archive, report, entry.time)
     }
 
     /// Writes `entry` to claim an archive. If the archive had no entry, several runs may try this at once, and only the
@@ -308,7 +309,7 @@ impl Results {
                 entry.requested_files = report.facts().requested_files.clone();
                 entry.verified_sets = reuse::sets_to_keep(report);
                 let report = without_secret_names(report.clone());
-                entry.has_history = self.add_to_history(archive, &report);
+                entry.has_history = self.add_to_history(archive, &report, entry.time);
                 entry.archive = Some(report);
             }
             self.write(archive, &entry);
@@ -442,12 +443,12 @@ impl Results {
     }
 
     /// Adds a report to the history, and returns whether that worked.
-    fn add_to_history(&self, archive: &ArchivePath, report: &ArchiveRecord) -> bool {
+    fn add_to_history(&self, archive: &ArchivePath, report: &ArchiveRecord, verified: Timestamp) -> bool {
         let sighting = PathVersion {
             schema: Schema,
             path: archive.absolute_name(),
             view: self.view(report),
-            archive: report.clone(),
+            archive: ArchiveRecord { verified: Some(verified), ..report.clone() },
         };
         let added = match &self.history {
             Some(history) => history.add(&file_stem(archive), sighting),

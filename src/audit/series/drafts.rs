@@ -144,7 +144,9 @@ impl<'a> AllSeries<'a> {
         };
         let mut comments = Vec::new();
         if !table.is_ignored {
-            let runs = group.inner_runs().unwrap_or_else(|| group.members.iter().filter_map(Member::end).collect());
+            let since = group.seen_since();
+            let ends = || group.members.iter().filter_map(Member::end).filter(|end| Some(*end) >= since).collect();
+            let runs = group.inner_runs().unwrap_or_else(ends);
             table.propose_schedule(runs, &self.options.grouping.zone);
             if table.max_age.is_none() {
                 comments.push(

@@ -340,7 +340,9 @@ fn grouped_by<'a>(
     };
     let described: Vec<BackupFile<'_>> = files.iter().map(describe).collect();
     let member = |dated: DatedBackup| Some(Member { file: *files.get(dated.index)?, dated });
-    let all = grouping.series(&described, options.restore_time).into_iter();
+    // `--before` moves the restore time back, but the backups since then are not from the future.
+    let now = if options.before.is_some() { options.restore_time.max(Timestamp::now()) } else { options.restore_time };
+    let all = grouping.series(&described, now).into_iter();
     all.map(|series| {
         // An audit may have thousands of series with one file, and `collect` would reserve room for four in each.
         let mut members = Vec::with_capacity(series.backups.len());

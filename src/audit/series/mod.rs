@@ -41,6 +41,7 @@ pub(crate) mod stale;
 mod steps;
 mod trends;
 mod unread;
+mod unseen;
 
 pub(crate) use dispensable::dispensable_records;
 pub use drafts::Draft;
@@ -173,6 +174,8 @@ pub struct Series {
     pub(crate) entries: Vec<SeriesFinding>,
     /// Whether the next backup seems to be running.
     is_being_written: bool,
+    /// Whether `--before` has left out backups that were made in time.
+    has_omitted_backups: bool,
     /// A short form of the name, which is safe to use in commands and differs between the series of an audit.
     label: String,
     /// All backups, including deleted ones, oldest first.
@@ -215,6 +218,7 @@ impl Series {
             entries: vec![finding.into()],
             table: Some(table.clone()),
             is_being_written: false,
+            has_omitted_backups: false,
             label: String::new(),
             backups: Vec::new(),
             to_restore: Vec::new(),

@@ -93,7 +93,7 @@ fn open_runs(all: &[&mut Series], now: Timestamp) -> Vec<OpenRun> {
         let (interval, now) = (own.interval()?, now.as_second());
         let distance = MAX_DISTANCE.min(interval / 4);
         let due = own.0.last()? + interval - distance;
-        if now < due || all[missing].is_being_written {
+        if now < due || all[missing].is_being_written || all[missing].has_omitted_backups {
             return None;
         }
         let partners =

@@ -2,6 +2,8 @@
 //!
 //! The schedule is measured in whole days. A job that runs more often counts as daily.
 
+use std::ops::Range;
+
 use jiff::civil::Weekday;
 use jiff::tz::TimeZone;
 use jiff::{SignedDuration, Timestamp};
@@ -112,9 +114,15 @@ impl Schedule {
     }
 
     /// Names the recent days on which a backup was due but is missing. `other_runs` are the times at which other jobs
-    /// have backed up the same data.
-    pub fn describe_missed(&self, now: Timestamp, other_runs: &[Timestamp]) -> Option<String> {
+    /// have backed up the same data. Nothing is known about the `unseen` periods.
+    pub fn describe_missed(
+        &self,
+        now: Timestamp,
+        other_runs: &[Timestamp],
+        unseen: &[Range<Timestamp>],
+    ) -> Option<String> {
         let mut missed = self.missed(now);
+        missed.retain(|due| !unseen.iter().any(|period| period.contains(due)));
         missed.retain(|due| other_runs.iter().all(|run| run.duration_since(*due).abs() > duration(self.days) / 2));
         let day = |time: &Timestamp| time.strftime("%Y-%m-%d").to_string();
         let days: Vec<String> = missed.iter().take(MAX_NAMED_DAYS).map(day).collect();

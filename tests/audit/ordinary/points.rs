@@ -147,7 +147,7 @@ fn an_earlier_audit_counts_only_the_later_archives_of_the_selected_series() {
 }
 
 #[test]
-fn a_night_that_no_audit_has_seen_is_not_called_missed_for_certain() {
+fn a_night_that_retention_may_have_deleted_is_not_missed() {
     let nights = |days: std::ops::RangeInclusive<usize>| -> String {
         days.map(|day| format!("echo {day} >> data/log; night {}\n", name(day))).collect()
     };
@@ -157,5 +157,102 @@ fn a_night_that_no_audit_has_seen_is_not_called_missed_for_certain() {
     // Retention keeps three archives, so the 17th is gone before the next audit.
     shell.ok(&format!("{NIGHT}\n{}rm b/shop-2030-01-1[0-7]*", nights(17..=DAYS)));
     let report = shell.ok(&format!("{AUDIT} --results r"));
-    assert!(report.contains("2030-01-17, or it was deleted before an audit had stored it"), "{report}");
+    assert!(!report.contains("audit/missed"), "{report}");
+
+    // Retention cannot explain a gap after an archive that it has kept.
+    shell.ok(&format!("{NIGHT}\n{}", nights(22..=22)));
+    let report = shell.ok("veritar audit b --at 2030-01-22T08:00:00Z --results r");
+    assert!(report.contains("no backup was made on 2030-01-21"), "{report}");
+}
+
+#[test]
+fn the_backups_before_a_loss_was_accepted_are_points() {
+    // Without `orders`, the backup also has less than half of its size.
+    let losses = ["rm data/pages/*", "rm data/shop.db", "rm data/pages/* data/orders"];
+    let secrets = ["PLAIN=--unencrypted", "export VERITAR_PASSPHRASE_COMMAND='echo correct horse battery'"];
+    for (loss, secret) in losses.into_iter().zip(secrets.into_iter().cycle()) {
+        let shell = Shell::new(&site());
+        let setup = format!(
+            "{secret}
+             backup() {{ veritar backup files data --to b $PLAIN \"$@\" >output 2>&1 || true; }}"
+        );
+        let run = |script: &str| shell.ok(&format!("{setup}\n{script}"));
+        let audit = |options: &str| json_of(&shell, &format!("{setup}\nveritar audit b {options}"));
+        let number_of_points = || last_archives(&audit("").1["series"][0]).len();
+
+        run(&format!("backup; backup; backup; cp -a data saved; {loss}; backup; backup"));
+        assert_eq!(number_of_points(), 3, "{loss}");
+        let shrunk = run("ls b/*.tar* | grep -v json | tail -1").trim().to_owned();
+        let before = run("sleep 1; date -u +%FT%TZ; sleep 1");
+
+        let output = run("cat output");
+        let options: Vec<&str> = output.split('`').filter(|quoted| quoted.starts_with("--accept-loss ")).collect();
+        run(&format!("backup {}", options.join(" ")));
+        assert_eq!(number_of_points(), 6, "{loss}: {output}");
+        let (exit, report) = audit(&format!("--before {}", before.trim()));
+        assert_eq!((exit, &report["series"][0]["to_restore"]), (0, &json!([shrunk])), "{loss}");
+
+        // The acceptance covers no later loss, even of the same item.
+        run("rm -r data; cp -a saved data; backup; backup; backup; backup; backup; rm data/shop.db; backup");
+        run("rm -r data; cp -a saved data; backup");
+        assert_eq!(number_of_points(), 12, "{loss}");
+    }
+}
+
+#[test]
+fn an_earlier_audit_knows_that_the_archives_which_it_leaves_out_were_written() {
+    let nights: String = (10..=DAYS)
+        .map(|day| format!("echo {day} >> data/log; night {} wiki-2030-01-{day}T020000Z.tar.gz\n", name(day)))
+        .collect();
+    let shell = Shell::new(&format!("{}{nights}truncate -s 2000 b/{}", site(), name(15)));
+    let (exit, report) = json_of(&shell, &format!("{AUDIT} --before 2030-01-15T12:00:00Z"));
+    assert_eq!((exit, &report["series"][0]["to_restore"]), (0, &json!([format!("b/{}", name(14))])), "{report}");
+
+    // If the run has really left the archive out, that is reported.
+    let out = shell.fails(&format!("rm b/{}; {AUDIT} --before 2030-01-15T12:00:00Z", name(15)), 1, &[]);
+    assert!(out.contains("audit/run-incomplete"), "{out}");
+}
+
+#[test]
+fn a_series_without_a_point_keeps_the_times_of_its_backups() {
+    if !support::program("faketime") {
+        return;
+    }
+    let shell = Shell::new(
+        "mkdir b data; seq 999 > data/orders
+         for day in 4 5 6 7; do
+             NO_FAKE_STAT=1 TZ=UTC faketime \"2020-01-0$day 02:00\" veritar backup files data --to b --unencrypted
+         done",
+    );
+    let out = shell.fails("veritar audit b --before 2020-01-04", 1, &[]);
+    assert!(out.contains("intact, 2020-01-07 02:00 UTC") && out.contains("is from 2020-01-04 02:00"), "{out}");
+}
+
+#[test]
+fn rare_audits_do_not_mistake_their_own_rhythm_for_that_of_the_job() {
+    if !support::program("faketime") {
+        return;
+    }
+    // 6 January 2030 is a Sunday. Both jobs keep three archives.
+    const JOB: &str = r#"
+        night() {
+            echo $1 >> data/log; tar -czf b/shop-2030-01-$1T020000Z.tar.gz data; ls b/* | head -n -3 | xargs -r rm
+        }
+        audit() { NO_FAKE_STAT=1 TZ=UTC faketime "2030-01-$1 07:00" veritar audit b --results r "${@:2}"; }
+    "#;
+    let run = |nights: &str, last: &str| {
+        let setup = format!("{JOB} mkdir b data; seq 999 > data/orders; for day in $(seq -w 22); do {nights}; done");
+        let shell = Shell::new(&setup);
+        (shell.ok(&format!("{JOB} audit 22 --print-config")), shell.ok(&format!("{JOB} {last}")))
+    };
+
+    let audited_weekly = "night $day; case $day in 08|15|22) audit $day;; esac";
+    let (draft, report) = run(audited_weekly, "night 23; night 24; night 26; audit 26");
+    assert!(draft.contains(r#"max-age = "26h""#) && !draft.contains("days ="), "{draft}");
+    assert!(report.contains("no backup was made on 2030-01-25"), "{report}");
+
+    // Daily audits do see that a job rests on Sundays.
+    let without_sundays = "case $day in 06|13|20) ;; *) night $day;; esac; audit $day";
+    let (draft, report) = run(without_sundays, "audit 22");
+    assert!(draft.contains("days =") && !report.contains("audit/missed"), "{draft}{report}");
 }

@@ -2,12 +2,12 @@
 
 use std::ops::Range;
 
+use jiff::Timestamp;
 use jiff::tz::TimeZone;
-use jiff::{SignedDuration, Timestamp};
 use veritar_core::code::{self, Severity};
 use veritar_core::human_duration;
 use veritar_history::judgement::AgeFault;
-use veritar_history::{AgeLimit, AgeOrigin, Schedule, SeriesTable, TimeSource, date_in};
+use veritar_history::{AgeLimit, AgeOrigin, SeriesTable, TimeSource, date_in};
 
 use super::{Backup, Checks, Condition, Recent, SeriesFinding, explained, finding, runs};
 use crate::readiness::MAX_REPEATED;
@@ -91,9 +91,12 @@ impl Checks<'_> {
         let last_point = self.options.before.and(self.backups.last()).and_then(Backup::start);
         let now = last_point.unwrap_or(self.options.restore_time);
         let other_runs = self.part.map(|part| part.other_runs).unwrap_or_default();
-        let doubt = self.doubt_about_gaps();
+        let reuses_names = self.backups.iter().any(|backup| backup.is_replaced) && self.group.inner_runs().is_none();
+        let doubt = if reuses_names { ", or it was overwritten before an audit had stored it" } else { "" };
+        let unseen = self.unseen_periods();
         if !self.group.table.is_some_and(SeriesTable::states_schedule) || self.group.follows_own_schedule {
-            if let Some(message) = self.schedule.and_then(|schedule| schedule.describe_missed(now, other_runs)) {
+            if let Some(message) = self.schedule.and_then(|schedule| schedule.describe_missed(now, other_runs, &unseen))
+            {
                 self.add(finding(&code::AUDIT_MISSED, message + doubt));
             }
             return;
@@ -102,6 +105,7 @@ impl Checks<'_> {
         let Some(limit) = self.age_limit else { return };
         let event = code::AUDIT_MISSED.id;
         let mut pauses = limit.recent_pauses(&runs(self.group, self.backups), now, &self.options.grouping.zone);
+        pauses.retain(|pause| !unseen.contains(pause));
         pauses.retain(|pause| !self.accepted.covers(event, Some(pause.end)));
         pauses.retain(|pause| !is_bridged(pause, other_runs, &limit, &self.options.grouping.zone));
         for pause in pauses.into_iter().take(MAX_REPEATED) {
@@ -112,23 +116,11 @@ impl Checks<'_> {
         }
     }
 
-    /// Names the other cause of a gap in the history, which only has the backups that an audit has seen.
-    fn doubt_about_gaps(&self) -> &'static str {
-        let reuses_names = self.backups.iter().any(|backup| backup.is_replaced) && self.group.inner_runs().is_none();
-        if reuses_names {
-            return ", or it was overwritten before an audit had stored it";
-        }
-
-        let interval_days = self.schedule.and_then(Schedule::interval_days).unwrap_or(1);
-        let longest_usual_gap = SignedDuration::from_hours(interval_days * 24) * 3 / 2;
-        let is_gap_after_deleted = |[earlier, later]: &[Backup; 2]| {
-            let gap = earlier.start().zip(later.start()).map(|(start, end)| end.duration_since(start));
-            earlier.is_deleted && gap.is_some_and(|gap| gap > longest_usual_gap)
-        };
-        if self.backups.array_windows().any(is_gap_after_deleted) {
-            return ", or it was deleted before an audit had stored it";
-        }
-        ""
+    /// Returns the gaps after deleted backups. Retention may have deleted further ones there before an audit saw them.
+    fn unseen_periods(&self) -> Vec<Range<Timestamp>> {
+        let after_deleted =
+            self.backups.array_windows().filter(|[earlier, _]| earlier.is_deleted && !earlier.is_replaced);
+        after_deleted.filter_map(|[earlier, later]| Some(earlier.start()?..later.start()?)).collect()
     }
 }
 

@@ -193,6 +193,7 @@ pub(super) fn check_series(
         doubtful,
         part: group.part,
         is_being_written: group.members.iter().any(|member| member.file.is_being_written(options.restore_time)),
+        has_omitted_backups: backups.iter().any(|backup| observed.with_omitted_successors.contains(&backup.path)),
         contents: if part.is_none() { contents::over_time(&compared, &losses, censuses) } else { None },
         losses,
         hidden_losses: losses::hidden(&indexes, records, censuses, &choices, series_name),
@@ -203,7 +204,10 @@ pub(super) fn check_series(
 fn runs<'b>(group: &Group<'_>, backups: &'b [Backup]) -> Vec<SeriesPosition<'b>> {
     match group.inner_runs() {
         Some(times) => times.into_iter().map(|time| SeriesPosition { numbered: None, taken: Some(time) }).collect(),
-        None => backups.iter().map(Backup::position).collect(),
+        None => {
+            let since = group.seen_since();
+            backups.iter().map(Backup::position).filter(|backup| backup.taken >= since).collect()
+        }
     }
 }
 
