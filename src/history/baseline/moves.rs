@@ -107,7 +107,10 @@ impl<'a> Moves<'a> {
 
     fn destination(&self, name: &'a str) -> Option<Destination<'a>> {
         let item = self.census.items.get(name).filter(|item| is_container(item) && !item.is_volatile)?;
-        let (previous_files, previous_bytes) = self.previous(name).map_or((0, 0), |old| (old.amount(), old.bytes));
+        // A lost directory that has its own files back has not received them from a similar one.
+        let returned = self.before.get(name).filter(|lost| lost.is_lost() && lost.item.names.resembles(item.names));
+        let previous = self.previous(name).or(returned.map(|lost| &lost.item));
+        let (previous_files, previous_bytes) = previous.map_or((0, 0), |old| (old.amount(), old.bytes));
         Some(Destination { name, item, previous_files, previous_bytes })
     }
 

@@ -106,3 +106,19 @@ fn files_that_return_after_an_outage_are_no_refill() {
         assert_eq!(site.archives()[0], filled, "{change}");
     }
 }
+
+#[test]
+fn a_directory_that_returns_does_not_hide_the_loss_of_a_similar_one() {
+    let site = office();
+    site.prepare("texts site/north 12; texts site/south 12");
+    for _ in 0..3 {
+        site.back_up(JOB).expect_silence();
+    }
+    site.prepare("rm site/north/*");
+    let last_with_south = site.back_up(JOB).expect(NOT_READY).archive();
+
+    // The files of both directories have the same names and sizes, but not the same content.
+    site.prepare("texts site/north 12; rm site/south/*");
+    site.back_up(JOB).expect(NOT_READY);
+    assert!(site.archives().contains(&last_with_south));
+}
