@@ -107,10 +107,7 @@ impl<'a> Moves<'a> {
 
     fn destination(&self, name: &'a str) -> Option<Destination<'a>> {
         let item = self.census.items.get(name).filter(|item| is_container(item) && !item.is_volatile)?;
-        // A lost directory that has its own files back has not received them from a similar one.
-        let returned = self.before.get(name).filter(|lost| lost.is_lost() && lost.item.names.resembles(item.names));
-        let previous = self.previous(name).or(returned.map(|lost| &lost.item));
-        let (previous_files, previous_bytes) = previous.map_or((0, 0), |old| (old.amount(), old.bytes));
+        let (previous_files, previous_bytes) = self.previous(name).map_or((0, 0), |old| (old.amount(), old.bytes));
         Some(Destination { name, item, previous_files, previous_bytes })
     }
 
@@ -243,6 +240,16 @@ impl<'a> Moves<'a> {
         })
     }
 
+    /// Whether `place` has grown because a lost directory, at least half as large as `old`, has its own files back.
+    fn has_return_within(&self, place: &str, old: &Item) -> bool {
+        self.grown_directories.iter().any(|Destination { name, item, .. }| {
+            let is_same = |lost: &Tracked| lost.is_lost() && lost.item.names.resembles(item.names);
+            (*name == place || is_inside(name, place))
+                && item.amount().saturating_mul(2) >= old.amount()
+                && self.before.get(*name).is_some_and(is_same)
+        })
+    }
+
     fn find_files(&mut self, name: &'a str, old: &Item) -> Option<Move> {
         let parents = ancestors(name).filter_map(|parent| self.destination(parent));
         let mut destinations = self.grown_directories.iter().copied().chain(parents);
@@ -280,6 +287,7 @@ impl<'a> Moves<'a> {
             && old.names.may_be_in(item.names)
             && old.amount().abs_diff(more_files) <= 1
             && are_alike(old.bytes, more_bytes);
-        has_same_names || (is_merged && !self.has_grown_below(other, name, old))
+        let is_similar = has_same_names || (is_merged && !self.has_grown_below(other, name, old));
+        is_similar && !self.has_return_within(other, old)
     }
 }
