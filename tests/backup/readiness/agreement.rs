@@ -97,6 +97,7 @@ struct History {
     day: usize,
     is_source_intact: bool,
     has_stopped_before: bool,
+    has_damaged_before: bool,
     /// The chain that the next increment continues.
     chain: Vec<String>,
     chain_truth: Truth,
@@ -122,6 +123,7 @@ impl History {
             day: 0,
             is_source_intact: true,
             has_stopped_before: false,
+            has_damaged_before: false,
             chain: Vec::new(),
             chain_truth: Truth::Ready,
             archives: Vec::new(),
@@ -226,9 +228,10 @@ impl History {
             Event::DamageNewest => {
                 self.site.damage(&newest);
                 self.give_up_newest();
-                // `prune` reads an archive only if it could replace another one.
+                // `prune` reads an archive only if it could replace another one, and has this exit code for damage.
                 let (code, _) = self.run("prune b --keep-last 1");
-                Some(if code == READY { Truth::Uncertain } else { Truth::NotReady })
+                let may_mean_another = std::mem::replace(&mut self.has_damaged_before, true);
+                Some(if code == NOT_READY && !may_mean_another { Truth::NotReady } else { Truth::Uncertain })
             }
             // After several long pauses, the schedule itself is another one.
             Event::Stop if !self.has_stopped_before => {

@@ -233,7 +233,11 @@ impl Site {
                 continue;
             }
 
+            // If the options have kept a backup for longer than the next one, each later one may lack something else.
             let next = night + 1;
+            if !self.exists(next) && !self.is_truly_ready(newest) {
+                continue;
+            }
             let has_same_data = self.nights[night].source == self.nights[next].source;
             if has_same_data && self.is_full(night) && self.is_full(next) && self.job.is_level_known(next) {
                 return Err(Violation::NeedlesslyKept(night));
