@@ -85,6 +85,12 @@ impl TextDecoder {
         matches!(self.state, State::Utf8 | State::Utf16(_))
     }
 
+    /// Whether the file is in UTF-16, so that its text has other offsets than its bytes.
+    #[must_use]
+    pub fn is_utf16(&self) -> bool {
+        matches!(self.state, State::Utf16(_))
+    }
+
     /// Decodes the next bytes, and passes their text to `receive` in pieces.
     pub fn update(&mut self, bytes: &[u8], receive: &mut dyn FnMut(&[u8])) {
         match &mut self.state {

@@ -367,16 +367,25 @@ impl Probe for SqlDumpProbe {
     }
 
     fn finish(mut self: Box<Self>) -> ProbeResult {
+        let is_utf16 = self.decoder.as_ref().is_some_and(TextDecoder::is_utf16);
         if let Some(decoder) = self.decoder.take() {
             decoder.finish(&mut |text| self.add_text(text));
         }
+        let mut result = self.report(is_utf16);
+        if is_utf16 {
+            // The readers have counted the bytes of the decoded text, which would name a wrong place in the file.
+            result.forget_offsets();
+        }
+        result
+    }
+}
+
+impl SqlDumpProbe {
+    fn report(&mut self, is_utf16: bool) -> ProbeResult {
         let mut result = ProbeResult::default();
         if let Some(offset) = self.nul_offset {
-            result.add_fault(
-                &code::SQL_NOT_TEXT,
-                offset,
-                format!("SQL dump contains NUL bytes, the first at offset {offset}"),
-            );
+            let place = if is_utf16 { String::new() } else { format!(", the first at offset {offset}") };
+            result.add_fault(&code::SQL_NOT_TEXT, offset, format!("SQL dump contains NUL bytes{place}"));
         }
         if self.bytes == 0 {
             if !self.is_one_of_several_files {

@@ -164,6 +164,18 @@ fn a_dump_in_utf_16_fails_as_a_member_but_a_script_does_not() {
 }
 
 #[test]
+fn a_script_in_utf_16_gets_no_offset_from_its_decoded_text() {
+    let script = "INSERT [dbo].[orders] ([id]) VALUES (1)\r\nGO\r\n".repeat(20);
+    let text = format!("\u{feff}USE [shop]\r\nGO\r\n{script}\0\0\0\0{script}");
+    let shell = support::shell::Shell::new("");
+    shell.write("shop.sql", &text.encode_utf16().flat_map(u16::to_le_bytes).collect::<Vec<u8>>());
+
+    let (_, out, _) = shell.run("tar -cf site.tar shop.sql; veritar verify -v --rules none site.tar");
+    let finding = out.lines().find(|line| line.contains("NUL bytes")).unwrap_or_else(|| panic!("{out}"));
+    assert!(!finding.contains("at offset") && !finding.contains("of its content"), "{finding}");
+}
+
+#[test]
 fn every_product_has_the_same_verdict_in_every_position() {
     let mut random = Random::new(55);
     // The directory of a worker is never a backup.
