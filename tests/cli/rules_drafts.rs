@@ -213,3 +213,20 @@ fn the_drafted_id_has_no_date() {
         assert!(draft.contains("\nid = \"web1\"\n"), "{draft}");
     }
 }
+
+#[test]
+fn a_draft_accepts_hard_links_in_either_order() {
+    let shell = support::shell::Shell::new(
+        "mkdir site; echo 'port = 80' > site/a.conf; : > site/c.conf; echo text > site/page
+         ln site/a.conf site/b.conf; ln site/c.conf site/d.conf
+         tar -cf first.tar site/{a,b,c,d}.conf site/page; tar -cf second.tar site/{d,c,b,a}.conf site/page
+         : > site/a.conf; tar -cf emptied.tar site",
+    );
+    for mode in ["", "--strict"] {
+        shell.ok(&format!("veritar rules init {mode} --from first.tar > site.toml"));
+        for (archive, expected) in [("first", 0), ("second", 0), ("emptied", 1)] {
+            let (code, out, error) = shell.run(&format!("veritar verify --rules site.toml {archive}.tar"));
+            assert_eq!(code, expected, "{mode} {archive}: {out}{error}");
+        }
+    }
+}

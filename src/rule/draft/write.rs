@@ -4,7 +4,7 @@ use std::collections::BTreeSet;
 use std::fmt::Write as _;
 
 use super::{DraftInfo, DraftMode, DraftRule, Proposal, Requirement, essentials};
-use veritar_core::toml_quoted;
+use veritar_core::{EntryKind, toml_quoted};
 
 /// Returns the text of the rule file.
 pub(super) fn text(info: &DraftInfo, detect: &[String], rules: &[DraftRule]) -> String {
@@ -112,9 +112,11 @@ fn write_rule(out: &mut String, rule: &DraftRule, ids: &mut BTreeSet<String>) {
     if min != 1 {
         let _ = writeln!(out, "count.min = {min}");
     }
-    if let Some(kind) = rule.kind {
-        let _ = writeln!(out, "kind = {}", toml_quoted(kind.as_str()));
-    }
+    let _ = match rule.kind {
+        Some(EntryKind::Hardlink) if rule.size == 0 => writeln!(out, "with-content = false"),
+        Some(EntryKind::Hardlink) | None => Ok(()),
+        Some(kind) => writeln!(out, "kind = {}", toml_quoted(kind.as_str())),
+    };
     if let Some(min) = rule.min_size() {
         let _ = writeln!(out, "size.min = {min}");
     }
