@@ -112,7 +112,7 @@ pub use mangled::{
 };
 pub use openpgp::{
     DetachedSignatures, MessageEncoding, MessageKey, MessageOutput, PacketWriter, SignatureResult, WriteContent,
-    detect_message, has_secret_key, has_unknown_key, is_encrypted_message, message_starts, public_certificates,
+    detect_message, has_secret_key, has_unknown_key, message_starts, public_certificates,
 };
 pub use proof::Proof;
 pub use salvage::deflate::{BlockCodes, DEFLATE_WINDOW, DeflateBits, DeflateBlock, DeflateToken, MAX_DEFLATE_COPY};
@@ -121,7 +121,7 @@ pub use salvage::{
     is_foreign_text, message_key, open_salvaged, undo_line_feeds,
 };
 pub use salvaged::Salvaged;
-pub use sniff::{is_bbolt, sniff};
+pub use sniff::{has_long_magic, is_bbolt, sniff};
 pub use stack::{LayerOptions, LayerStack, Unwrapped, open_in_parallel, open_layer, open_layers};
 pub use trust::TrustPolicy;
 pub use untrusted::{discard_untrusted, is_complete};

@@ -3,6 +3,7 @@
 use veritar_core::to_usize;
 
 use crate::layer_report::Format;
+use crate::openpgp::MessageEncoding;
 use crate::{age, openpgp, openssl};
 
 /// The layer format that begins with `head`, the first bytes of a stream.
@@ -20,6 +21,18 @@ pub fn sniff(head: &[u8]) -> Option<Format> {
         [b'S' | b'U', ..] if openssl::is_openssl(head) => Some(Format::OpenSsl),
         _ if age::is_age(head) => Some(Format::Age),
         _ => openpgp::detect_message(head).map(|_| Format::OpenPgp),
+    }
+}
+
+/// Whether other data rarely begins like the layer of `format` that [`sniff`] has found in `head`. One in a thousand
+/// random files begins like some OpenPGP packet.
+pub fn has_long_magic(format: Format, head: &[u8]) -> bool {
+    match format {
+        Format::Compress => false,
+        Format::OpenPgp => {
+            openpgp::is_encrypted_message(head) || openpgp::detect_message(head) == Some(MessageEncoding::Armored)
+        }
+        _ => true,
     }
 }
 

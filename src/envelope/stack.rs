@@ -9,7 +9,7 @@ use crate::layer::{Layer, OpenedLayer};
 use crate::layer_report::{Format, LayerReport};
 use crate::mangled::{DiagnosedLayer, InputTrace, TracedInput};
 use crate::salvage::SalvagedArchive;
-use crate::sniff::sniff;
+use crate::sniff::{has_long_magic, sniff};
 use crate::threaded::on_own_thread;
 use crate::trust::TrustPolicy;
 use crate::{age, bzip2, compress, gzip, lz4, lzip, openpgp, openssl, parallel_inflate, xz, zstd};
@@ -48,12 +48,20 @@ pub struct LayerOptions {
     pub openssl_enc: Option<OpensslOptions>,
     /// With more than one, each layer runs on its own thread.
     pub threads: usize,
+    /// Whether the content may be any binary data, so that a further layer needs a [long magic](has_long_magic).
+    pub may_hold_any_data: bool,
 }
 
 impl LayerOptions {
     /// Opens layers in the caller's thread, and accepts no unauthenticated content.
     pub fn within(limits: &Limits) -> Self {
-        Self { limits: limits.clone(), trust: TrustPolicy::default(), openssl_enc: None, threads: 1 }
+        Self {
+            limits: limits.clone(),
+            trust: TrustPolicy::default(),
+            openssl_enc: None,
+            threads: 1,
+            may_hold_any_data: false,
+        }
     }
 }
 
@@ -96,7 +104,9 @@ fn open_all(
     let mut formats = Vec::new();
     loop {
         let head = layer.peek(HEAD_BYTES)?;
-        let Some(format) = sniff(head.get(..HEAD_BYTES).unwrap_or(head)) else {
+        let head = head.get(..HEAD_BYTES).unwrap_or(head);
+        let needs_long_magic = options.may_hold_any_data && !formats.is_empty();
+        let Some(format) = sniff(head).filter(|format| !needs_long_magic || has_long_magic(*format, head)) else {
             return Ok(Unwrapped::Readable(LayerStack { layer, depth, formats, salvaged: None }));
         };
         if u64::from(depth.0) >= limits.layers {
@@ -143,7 +153,7 @@ pub fn open_layer(
     options: &LayerOptions,
     secrets: &mut dyn SecretProvider,
 ) -> io::Result<OpenedLayer> {
-    let LayerOptions { ref limits, ref trust, openssl_enc, threads } = *options;
+    let LayerOptions { ref limits, ref trust, openssl_enc, threads, .. } = *options;
     Ok(match format {
         Format::Gzip => OpenedLayer::Readable(gzip::open_gzip(layer, depth, limits)),
         Format::Zstd => OpenedLayer::Readable(zstd::open_zstd(layer, depth, limits)),

@@ -8,7 +8,7 @@ use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::time::UNIX_EPOCH;
 
-use veritar_archive::{Volume, VolumeLog, join_volumes};
+use veritar_archive::{FileName, Volume, VolumeLog, join_volumes};
 use veritar_core::{Finding, Location, SuffixRole, code, suffix_role};
 use veritar_envelope::{Format, LayerReport};
 use veritar_io::{
@@ -42,6 +42,8 @@ pub struct Archive {
     pub(crate) records: Vec<Record>,
     is_directory: bool,
     is_encrypted_later: bool,
+    /// Whether it is a member whose name does not promise a backup inside its layers.
+    pub(crate) may_hold_any_data: bool,
     pub(crate) manifest: Option<BackupManifest>,
     pub(crate) has_write_ahead_log: bool,
     pub(crate) list_target: Option<Arc<dyn ListTarget>>,
@@ -107,6 +109,7 @@ impl Archive {
             records: Vec::new(),
             is_directory: false,
             is_encrypted_later: false,
+            may_hold_any_data: false,
             manifest: None,
             has_write_ahead_log: false,
             list_target: None,
@@ -318,6 +321,11 @@ impl Archive {
     /// that requirement applies to the outer archive.
     pub(crate) fn of_member(source: Box<dyn Source>) -> Self {
         Self { is_encrypted_later: true, ..Self::from_source("", source) }
+    }
+
+    /// Says that this is the member at `path`, which the user has not chosen, and which need not be a backup.
+    pub(crate) fn found_at(self, path: &[u8]) -> Self {
+        Self { may_hold_any_data: !FileName::new(path).inside_layers().promise().is_backup(), ..self }
     }
 
     /// Sets the file name, for bytes that were read from a file. The name helps to recognise their content.

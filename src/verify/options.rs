@@ -73,7 +73,13 @@ impl ReadOptions {
 
     pub(crate) fn for_layers(&self, limits: &Limits) -> LayerOptions {
         let Self { openssl_enc, threads, .. } = *self;
-        LayerOptions { limits: limits.clone(), trust: self.trust.clone(), openssl_enc, threads }
+        LayerOptions {
+            limits: limits.clone(),
+            trust: self.trust.clone(),
+            openssl_enc,
+            threads,
+            may_hold_any_data: false,
+        }
     }
 }
 

@@ -4,7 +4,7 @@ use std::ops::RangeInclusive;
 
 use veritar_core::code::{self, OnError};
 use veritar_core::{MAX_MESSAGE_LINES, decode_text};
-use veritar_envelope::{Format, MessageEncoding, detect_message, diagnose, is_encrypted_message, sniff};
+use veritar_envelope::{diagnose, has_long_magic, sniff};
 
 use super::export::detect_export;
 use super::name::{ExpectedContent, FileName};
@@ -180,12 +180,8 @@ fn is_unsupported_backup(head: &[u8]) -> bool {
 /// Recognises compression and encryption. A short magic can occur by chance, so the name has to confirm it.
 fn detect_layer(name: FileName<'_>, head: &[u8]) -> Option<ContentKind> {
     let head = head.get(..LAYER_HEAD_BYTES).unwrap_or(head);
-    let has_long_magic = match sniff(head)? {
-        Format::Compress => false,
-        Format::OpenPgp => is_encrypted_message(head) || detect_message(head) == Some(MessageEncoding::Armored),
-        _ => true,
-    };
-    Some(if has_long_magic || name.has_layer_suffix() { ContentKind::Layer } else { ContentKind::PossibleLayer })
+    let is_certain = has_long_magic(sniff(head)?, head) || (name.has_layer_suffix() && !name.may_be_raw_ciphertext());
+    Some(if is_certain { ContentKind::Layer } else { ContentKind::PossibleLayer })
 }
 
 /// Says which first headers [`detect_archive`] accepts.

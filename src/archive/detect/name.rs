@@ -120,6 +120,12 @@ impl<'a> FileName<'a> {
         role.is_some_and(|role| role.is_layer() || role.is_archive())
     }
 
+    /// Whether the name ends in `.enc` and is not that of a backup. Applications give it to ciphertext of any format.
+    pub(super) fn may_be_raw_ciphertext(self) -> bool {
+        let suffix = split_suffix(without_rotation(self.name)).map(|(_, suffix)| suffix);
+        suffix.is_some_and(|suffix| is_one_of(suffix, &["enc"])) && !self.promise.is_backup()
+    }
+
     /// Whether the last word before any numbers and layers names a log, as in `syslog.2.gz` or `access_log-1221.xz`.
     pub fn is_log(self) -> bool {
         let mut words = without_layer_suffixes(self.name).rsplit(|byte| !byte.is_ascii_alphabetic());

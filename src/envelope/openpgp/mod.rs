@@ -76,7 +76,8 @@ pub(crate) use message_starts::{session_keys_bytes, starts_encrypted_message};
 pub use packet_writer::PacketWriter;
 pub use signature::{DetachedSignatures, SignatureResult, has_unknown_key, public_certificates};
 pub(crate) use sniff::describe_non_message;
-pub use sniff::{MessageEncoding, detect_message, is_encrypted_message};
+pub(crate) use sniff::is_encrypted_message;
+pub use sniff::{MessageEncoding, detect_message};
 
 use std::io;
 

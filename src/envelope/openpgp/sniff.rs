@@ -27,9 +27,15 @@ pub fn detect_message(head: &[u8]) -> Option<MessageEncoding> {
 
 /// Whether a message with an encrypted session key starts with `head`. Other data looks like this less than once in
 /// 10^6 times.
-pub fn is_encrypted_message(head: &[u8]) -> bool {
+pub(crate) fn is_encrypted_message(head: &[u8]) -> bool {
     let ParsedHeader::Complete { header, used } = parse_header(head) else { return false };
-    matches!((header.tag, head.get(used)), (tag::SKESK, Some(4)) | (tag::PKESK, Some(3))) && starts_message(head)
+    let has_session_key = match (header.tag, head.get(used..).unwrap_or_default()) {
+        (tag::SKESK, [4, ..] | [5, _, 1 | 2, ..]) | (tag::PKESK, [3 | 6, ..]) => true,
+        // The cipher and the AEAD mode follow a count.
+        (tag::SKESK, [6, _, cipher, 1..=3, ..]) => is_cipher(Some(*cipher)),
+        _ => false,
+    };
+    has_session_key && starts_message(head)
 }
 
 /// Describes OpenPGP data that is not a message, such as a key or a detached signature. Returns `None` for other data.

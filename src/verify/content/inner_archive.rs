@@ -168,7 +168,8 @@ impl InnerArchive {
         if !is_named_like_backup && !is_raised {
             options.limits.ratio_after_bytes = options.limits.ratio_after_bytes.min(MAX_RATIO_AFTER_BYTES);
         }
-        ArchiveReader::open_layers(Archive::of_member(source), &options, secrets, GzipDecoding::Sequential)
+        let member = Archive::of_member(source).found_at(&self.path);
+        ArchiveReader::open_layers(member, &options, secrets, GzipDecoding::Sequential)
     }
 
     fn try_verify(

@@ -40,7 +40,7 @@ impl GzipCheck {
             options.limits.output_bytes = max_bytes;
         }
         let check = || -> Result<bool, Error> {
-            let member = Archive::of_member(Box::new(MemorySource::new(content)));
+            let member = Archive::of_member(Box::new(MemorySource::new(content))).found_at(path);
             let secrets = &mut KnownSecrets::default();
             let mut reader = ArchiveReader::open_layers(member, &options, secrets, GzipDecoding::Sequential)?;
             let name = FileName::new(path).inside_layers();

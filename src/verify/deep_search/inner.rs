@@ -123,7 +123,7 @@ impl InnerArchives {
         }
         let (shared, path) = (Arc::clone(self), path.to_vec());
         let thread = ConsumerThread::spawn("inner-archive", move |chunks| {
-            let archive = Archive::inside("", &path, Box::new(BufferedSource::new(chunks)));
+            let archive = Archive::inside("", &path, Box::new(BufferedSource::new(chunks))).found_at(&path);
             shared.read(archive, new_sink).unwrap_or_else(|error| InnerResult::failed(error.to_string()))
         });
         thread.map(InnerReading).map_err(|error| error.to_string())

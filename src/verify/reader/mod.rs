@@ -25,8 +25,8 @@ use veritar_core::{
     sort_by_location,
 };
 use veritar_envelope::{
-    Format, Layer, LayerReport, LayerStack, SalvagedArchive, Undone, Unwrapped, find_headers, open_in_parallel,
-    open_layers, open_salvaged,
+    Format, Layer, LayerOptions, LayerReport, LayerStack, SalvagedArchive, Undone, Unwrapped, find_headers,
+    open_in_parallel, open_layers, open_salvaged,
 };
 use veritar_io::{Chunk, MemorySource, Scratch};
 
@@ -157,7 +157,7 @@ impl ArchiveReader {
     ) -> Result<Self, Error> {
         let name = archive.name().to_owned();
         let file_name = archive.file_name();
-        let is_directory = archive.is_directory();
+        let (is_directory, may_hold_any_data) = (archive.is_directory(), archive.may_hold_any_data);
         let mut outcome = ReadOutcome {
             archive: name.clone(),
             is_directory,
@@ -199,6 +199,7 @@ impl ArchiveReader {
             true => options.limits.clone(),
             false => options.limits.with_budget(Budget::new(&options.limits)),
         };
+        let layer_options = LayerOptions { may_hold_any_data, ..options.for_layers(&limits) };
         let mut file_to_salvage = None;
         let unwrapped = if options.salvage {
             read_to_salvage(source, volumes.as_ref(), &limits).and_then(|file| {
@@ -207,15 +208,15 @@ impl ArchiveReader {
                 open_salvaged(file, &mut context)
             })
         } else if gzip == GzipDecoding::Parallel && source.is_in_memory() {
-            open_in_parallel(source, &options.for_layers(&limits), &mut checked_secrets)
+            open_in_parallel(source, &layer_options, &mut checked_secrets)
         } else {
-            open_layers(source, &options.for_layers(&limits), &mut checked_secrets)
+            open_layers(source, &layer_options, &mut checked_secrets)
         };
         if let Some(error) = checked_secrets.error {
             return Err(Error::Secret(error));
         }
         let checksum_pass = archive_again.map(|archive| {
-            let options = veritar_envelope::LayerOptions { threads: 1, ..options.for_layers(&options.limits) };
+            let options = LayerOptions { threads: 1, ..options.for_layers(&options.limits) };
             Box::new(ChecksumPass { archive, options, secrets: checked_secrets.given.clone() })
         });
         let used_secrets = checked_secrets.used;

@@ -268,3 +268,30 @@ fn a_script_that_ends_with_its_own_name_is_no_failed_backup() {
     let shell = Shell::new("printf '#!/bin/sh\\n/usr/sbin/dbbackup\\n' > dbbackup; tar -cf a.tar dbbackup");
     shell.ok("veritar verify --rules none --fail-on warning a.tar");
 }
+
+#[test]
+fn binary_data_that_begins_like_a_layer_by_chance_is_no_damage() {
+    // These are the starts of compressed, encrypted and literal OpenPGP packets (RFC 4880), and that of `compress`.
+    let starts: [&[u8]; 4] = [b"\xa1\x3f\xf3\x00\xc4", b"\xc9\xf1", b"\xac\x58b\x03", b"\x1f\x9d\x90\xff\xff"];
+    let mut random = Random::new(0);
+    for start in starts {
+        let data = [start, &random.bytes(1000)].concat();
+        let verdict = |name: &str, content: &[u8]| {
+            let mut members = Vec::new();
+            add(&mut members, "index.html", b"<p>Welcome</p>");
+            add(&mut members, name, content);
+            verified(&pack(&members), &mut secrets()).verdict
+        };
+        for name in ["photo.enc", "orders.csv.ENC"] {
+            assert_eq!(verdict(name, &data), Verdict::Pass, "{name} {start:02x?}");
+        }
+        for name in ["samples.bin.gz", "chunk.gz"] {
+            let compressed = gzip(&data);
+            assert_eq!(verdict(name, &compressed), Verdict::Pass, "{name} {start:02x?}");
+            assert_eq!(verdict(name, &compressed[..compressed.len() - 4]), Verdict::Fail, "{name} {start:02x?}");
+        }
+        for name in ["notes.gpg", "site.tar.enc"] {
+            assert_ne!(verdict(name, &data), Verdict::Pass, "{name} {start:02x?}");
+        }
+    }
+}
