@@ -10,7 +10,8 @@ use std::time::SystemTime;
 use base64::Engine as _;
 use base64::prelude::BASE64_STANDARD;
 use jiff::Timestamp;
-use veritar_core::{escaped_message, escaped_short, hex};
+use veritar_core::code::{self, Severity};
+use veritar_core::{Finding, escaped_message, escaped_short, hex};
 use veritar_history::document::{CommandInfo, EncodingInfo, Overall, Receipt, Redundancy, RunCode, RunFinding};
 use veritar_io::process::{CommandRun, ExitStatus};
 use veritar_report::{ArchiveReport, report_document};
@@ -139,10 +140,21 @@ impl RecordRun for Receipt {
             if let Some(listing) = &mut outcome.facts.listing {
                 listing.forget_names();
             }
+            if outcome.packaging().is_encrypted() || !self.is_unencrypted() {
+                for finding in outcome.findings.iter_mut().filter(|finding| is_routine(finding)) {
+                    finding.location.entry = None;
+                }
+            }
             report_document(&[ArchiveReport::Outcome(Box::new(outcome))])
         });
         self.new_warnings = earlier.new_in(self);
     }
+}
+
+/// Whether a healthy backup can have this finding for any of its members, so that nobody needs their names.
+fn is_routine(finding: &Finding) -> bool {
+    let is_about_increments = [&code::TAR_INCREMENTAL, &code::TAR_ACCESS_TIMES].contains(&finding.code);
+    is_about_increments || (finding.code == &code::CONTENT_NOT_CHECKED && finding.severity == Severity::Info)
 }
 
 /// Describes the compression and encryption of an archive for its receipt.
