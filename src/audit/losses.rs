@@ -16,6 +16,16 @@ pub(crate) const MAX_NAMED: usize = 10;
 /// Returns the census for a record index. Censuses are large, so an audit holds only one at a time.
 pub(crate) type Censuses<'a> = &'a dyn Fn(usize) -> Option<Census>;
 
+/// An intact backup in the comparison of a series.
+#[derive(Debug, Clone, Copy)]
+pub(crate) struct Compared {
+    /// The index of its record.
+    pub(crate) index: usize,
+    pub(crate) time: Option<Timestamp>,
+    /// Whether it is an increment that does not list its unchanged files. The newest backup never is.
+    pub(crate) has_only_changes: bool,
+}
+
 /// A loss that an acceptance hides although it names only an item.
 #[derive(Debug)]
 pub(crate) struct HiddenLoss {
@@ -36,9 +46,9 @@ pub(crate) struct Comparison {
     baseline: Baseline,
 }
 
-/// Compares the intact `backups`, which are record indexes with their times, oldest first.
+/// Compares the `backups`, which are given oldest first.
 pub(crate) fn find(
-    backups: &[(usize, Option<Timestamp>)],
+    backups: &[Compared],
     records: &[ArchiveRecord],
     censuses: Censuses<'_>,
     choices: &ItemChoices,
@@ -51,22 +61,17 @@ pub(crate) fn find(
 
 /// Finds another archive for each loss whose last backup is no longer among the intact `backups`. Receipts and stored
 /// results remember such a backup as it was when it was written.
-fn add_earlier_copies(
-    losses: &mut [Loss],
-    backups: &[(usize, Option<Timestamp>)],
-    records: &[ArchiveRecord],
-    censuses: Censuses<'_>,
-) {
-    let with_records = backups.iter().filter_map(|(index, time)| Some((*index, records.get(*index)?, *time)));
-    let existing: Vec<_> = with_records.filter(|(_, record, _)| !record.is_deleted).collect();
-    let lacks_archive = |loss: &&mut Loss| existing.iter().all(|(_, record, _)| record.source != loss.last.archive);
+fn add_earlier_copies(losses: &mut [Loss], backups: &[Compared], records: &[ArchiveRecord], censuses: Censuses<'_>) {
+    let with_records = backups.iter().filter_map(|backup| Some((backup, records.get(backup.index)?)));
+    let existing: Vec<_> = with_records.filter(|(_, record)| !record.is_deleted).collect();
+    let lacks_archive = |loss: &&mut Loss| existing.iter().all(|(_, record)| record.source != loss.last.archive);
     let mut open: Vec<&mut Loss> = losses.iter_mut().filter(lacks_archive).collect();
 
     // The newest backup has the loss, and any other one after the last copy may have a small rest of the item.
-    for (index, record, time) in existing.iter().rev().skip(1) {
-        let is_before = |loss: &Loss| time.unwrap_or_default().as_second() <= loss.last.time.as_second();
+    for (backup, record) in existing.iter().rev().skip(1).filter(|(backup, _)| !backup.has_only_changes) {
+        let is_before = |loss: &Loss| backup.time.unwrap_or_default().as_second() <= loss.last.time.as_second();
         if open.iter().any(|loss| is_before(loss))
-            && let Some(census) = censuses(*index)
+            && let Some(census) = censuses(backup.index)
         {
             for loss in open.extract_if(.., |loss| is_before(loss) && loss.is_in(&census)) {
                 loss.earlier_copy = Some(record.source.clone());
@@ -77,37 +82,37 @@ fn add_earlier_copies(
 
 /// Returns the losses that [`find`] leaves out because of an acceptance that names only an item.
 pub(crate) fn hidden(
-    backups: &[(usize, Option<Timestamp>)],
+    backups: &[Compared],
     records: &[ArchiveRecord],
     censuses: Censuses<'_>,
     choices: &ItemChoices,
     series: &str,
 ) -> Vec<HiddenLoss> {
-    let Some((exact, (newest, time))) = choices.only_exact().zip(backups.last()) else { return Vec::new() };
-    let created = records.get(*newest).and_then(|record| Some(record.receipt.as_ref()?.created));
+    let Some((exact, newest)) = choices.only_exact().zip(backups.last()) else { return Vec::new() };
+    let created = records.get(newest.index).and_then(|record| Some(record.receipt.as_ref()?.created));
     let Comparison { losses, baseline, .. } = compare(backups, records, censuses, &exact, &|_| false);
     let hidden = |loss: &Loss| {
         let accepted = choices.accepted.iter().find(|accepted| baseline.covers(accepted, loss))?;
-        let is_new = loss.since.is_some_and(|since| since == time.unwrap_or_default() || Some(since) == created);
+        let is_new = loss.since.is_some_and(|since| since == newest.time.unwrap_or_default() || Some(since) == created);
         Some(HiddenLoss { accepted: accepted.clone(), is_new, warning: loss.broad_acceptance(accepted, series) })
     };
     losses.iter().filter_map(hidden).take(MAX_NAMED).collect()
 }
 
 fn compare(
-    backups: &[(usize, Option<Timestamp>)],
+    backups: &[Compared],
     records: &[ArchiveRecord],
     censuses: Censuses<'_>,
     choices: &ItemChoices,
     is_severe: &dyn Fn(&Loss) -> bool,
 ) -> Comparison {
-    let with_records = || backups.iter().filter_map(|(index, time)| Some((*index, records.get(*index)?, *time)));
-    let mut recorded = with_records().next_back().and_then(|(_, newest, _)| newest.receipt.as_ref()?.baseline.clone());
+    let with_records = || backups.iter().filter_map(|backup| Some((*backup, records.get(backup.index)?)));
+    let mut recorded = with_records().next_back().and_then(|(_, newest)| newest.receipt.as_ref()?.baseline.clone());
 
     let mut own = Baseline::default();
     let mut has_had_secrets = false;
     let mut with_losses = BTreeSet::new();
-    for (position, (index, record, time)) in with_records().enumerate() {
+    for (position, (Compared { index, time, has_only_changes }, record)) in with_records().enumerate() {
         // A single backup has nothing to be compared with, so its census stays packed.
         let census = if backups.len() > 1 { censuses(index) } else { None };
         if let Some(mut census) = census {
@@ -117,12 +122,20 @@ fn compare(
                 census.skip_members_without_secret();
             }
             let time = time.unwrap_or_default();
-            own.add(&census, Sighting { archive: record.source.clone(), sequence: to_u64(position), time }, choices);
+            let backup = Sighting { archive: record.source.clone(), sequence: to_u64(position), time };
+            if has_only_changes {
+                own.add_changes(&census, &backup);
+            } else {
+                own.add(&census, backup, choices);
+            }
             if let Some(recorded) = &mut recorded {
                 recorded.reveal(census.names());
             }
         }
 
+        if has_only_changes {
+            continue;
+        }
         let in_receipt = record.receipt.as_ref().and_then(|receipt| receipt.baseline.as_deref());
         if recorded_losses(in_receipt, choices).chain(further_losses(&own, in_receipt, choices)).any(is_severe) {
             with_losses.insert(index);
@@ -134,7 +147,7 @@ fn compare(
 
     let mut losses: Vec<Loss> = recorded_losses(Some(&recorded), choices).cloned().collect();
     for loss in &mut losses {
-        if let Some((_, record, _)) = with_records().rfind(|(_, record, _)| record.file_name() == loss.last.archive) {
+        if let Some((_, record)) = with_records().rfind(|(_, record)| record.file_name() == loss.last.archive) {
             loss.last.archive.clone_from(&record.source);
         }
     }

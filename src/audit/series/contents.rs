@@ -11,7 +11,7 @@ use veritar_history::document::ArchiveRecord;
 use veritar_history::{Census, ChainLink, Item, ItemKind, Loss};
 
 use super::backup::Backup;
-use crate::losses::{Censuses, MAX_NAMED};
+use crate::losses::{Censuses, Compared, MAX_NAMED};
 
 const MAX_BACKUPS: usize = 30;
 
@@ -46,16 +46,29 @@ pub(crate) fn compared<'b>(backups: &'b [Backup], records: &[ArchiveRecord]) -> 
 
 /// Returns all intact backups whose censuses can be compared.
 pub(super) fn comparable<'b>(backups: &'b [Backup], records: &[ArchiveRecord]) -> Vec<&'b Backup> {
-    // An archive that is only named like an incremental one does not say which files it leaves out.
-    let shows_all_files = |backup: &Backup| {
-        let record = backup.record.and_then(|index| records.get(index));
-        if record.is_some_and(ArchiveRecord::hides_restored_files) {
-            return false;
-        }
-        let facts = record.map_or(veritar_history::Facts::none(), ArchiveRecord::facts);
-        !backup.is_incremental || facts.link == ChainLink::Incremental || facts.listing.is_some()
+    with_census(backups, records).filter(|(_, has_only_changes)| !has_only_changes).map(|(backup, _)| backup).collect()
+}
+
+/// Returns the `compared` backups, and the increments without listings between them.
+pub(super) fn with_increments(backups: &[Backup], compared: &[&Backup], records: &[ArchiveRecord]) -> Vec<Compared> {
+    let as_compared = |(backup, has_only_changes): (&Backup, bool)| {
+        Some(Compared { index: backup.record?, time: backup.start(), has_only_changes })
     };
-    backups.iter().filter(|backup| backup.is_comparable && !backup.is_copy && shows_all_files(backup)).collect()
+    let mut all: Vec<Compared> = with_census(backups, records).filter_map(as_compared).collect();
+    let newest = compared.iter().rev().find_map(|backup| backup.record);
+    while all.pop_if(|backup| Some(backup.index) != newest).is_some() {}
+    all
+}
+
+/// Returns the intact backups whose censuses describe their files, each with whether it only has the changed ones.
+fn with_census<'b>(backups: &'b [Backup], records: &[ArchiveRecord]) -> impl Iterator<Item = (&'b Backup, bool)> {
+    backups.iter().filter(|backup| backup.is_comparable && !backup.is_copy).filter_map(|backup| {
+        let record = backup.record.and_then(|index| records.get(index));
+        let facts = record.map_or(veritar_history::Facts::none(), ArchiveRecord::facts);
+        // An archive that is only named like an incremental one does not say which files it leaves out.
+        let has_only_changes = backup.is_incremental && facts.link != ChainLink::Incremental && facts.listing.is_none();
+        (!record.is_some_and(ArchiveRecord::hides_restored_files)).then_some((backup, has_only_changes))
+    })
 }
 
 pub(crate) fn over_time(backups: &[&Backup], losses: &[Loss], censuses: Censuses<'_>) -> Option<SeriesContents> {

@@ -13,7 +13,7 @@ use veritar_history::{Census, Loss, words_of};
 use super::backup::{self, Backup};
 use super::grouping::{self, Group};
 use super::{contents, series_details, trends};
-use crate::losses::{self, Censuses};
+use crate::losses::{self, Censuses, Compared};
 use crate::observations::Observations;
 use crate::options::AuditOptions;
 
@@ -106,9 +106,9 @@ fn dispensable_in(
     let choices = options.items.for_series(|name| group.is_meant_by(name));
     let top = series_details::top_directory(&intact, censuses);
     let censuses = &|index| Some(top.stable_census(censuses(index)?));
+    let compared = contents::with_increments(backups, &intact, records);
     let losses_without = |left_out: &BTreeSet<usize>| {
-        let kept = intact.iter().filter_map(|backup| Some((backup.record?, backup.start())));
-        let kept: Vec<_> = kept.filter(|(index, _)| !left_out.contains(index)).collect();
+        let kept: Vec<_> = compared.iter().filter(|backup| !left_out.contains(&backup.index)).copied().collect();
         losses::find(&kept, records, censuses, &choices, &|_| false).losses
     };
     let losses = losses_without(&BTreeSet::new());
@@ -117,6 +117,19 @@ fn dispensable_in(
         let Some(last) = intact.iter().position(|backup| backup.path == loss.last.archive) else { continue };
         for index in intact.iter().take(last + 2).skip(last.saturating_sub(2)).filter_map(|backup| backup.record) {
             dispensable.remove(&index);
+        }
+    }
+    // If an increment without listings was the last with an item, its chain and the next full backup show the loss.
+    let chains = compared.split_inclusive(|backup| !backup.has_only_changes);
+    for (before, chain) in chains.clone().zip(chains.skip(1)) {
+        let is_last_copy = |backup: &Compared| {
+            let is_last = |loss: &Loss| records.get(backup.index).is_some_and(|own| own.source == loss.last.archive);
+            backup.has_only_changes && losses.iter().any(is_last)
+        };
+        if chain.iter().any(is_last_copy) {
+            for backup in before.last().into_iter().chain(chain) {
+                dispensable.remove(&backup.index);
+            }
         }
     }
 

@@ -49,7 +49,8 @@ pub(super) struct ChainWatch {
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) enum CensusUse {
     Compare,
-    Ignore,
+    /// It may only have the files that have changed.
+    AddChanges,
 }
 
 impl ChainWatch {
@@ -159,7 +160,7 @@ impl ChainWatch {
                 "despite --level full, tar has written an increment".to_owned(),
             ));
         }
-        if level.may_omit_unlisted_files { CensusUse::Ignore } else { CensusUse::Compare }
+        if level.may_omit_unlisted_files { CensusUse::AddChanges } else { CensusUse::Compare }
     }
 
     /// Lets a certain increment lack the members that the user's rules require. A stated one may have none at all.

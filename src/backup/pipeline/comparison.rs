@@ -64,7 +64,11 @@ fn record_losses(
     }
 
     let mut baseline = succession::baseline(receipt, series, directory, options, context);
-    let census = if census_use == CensusUse::Compare { outcome.facts.census.as_deref() } else { None };
+    let is_secret = outcome.packaging().is_encrypted() || !receipt.is_unencrypted();
+    let mut census = outcome.facts.census.as_deref();
+    if let Some(changes) = census.take_if(|_| census_use == CensusUse::AddChanges) {
+        receipt.add_changes_to_baseline(&mut baseline, changes, is_secret);
+    }
     if let Some(census) = census {
         let (paths, unlock_key) = (&inspection.named_paths, inspection.unlock_key.as_ref());
         succession::add_missing_items(
@@ -79,7 +83,6 @@ fn record_losses(
     }
 
     let choices = choices_for(receipt, options);
-    let is_secret = outcome.packaging().is_encrypted() || !receipt.is_unencrypted();
     // An incomplete baseline would end the protection of last copies. Without one, the next run continues from the
     // earlier receipts, and reads this archive.
     match directory.read_error() {

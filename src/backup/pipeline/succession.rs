@@ -4,7 +4,7 @@
 
 use veritar_core::{KnownSecrets, PrintedCommand, Secret, escaped_short};
 use veritar_history::document::{ChainPosition, DatabaseIdentity, Overall, Receipt, RunFinding, last_without_baseline};
-use veritar_history::{Baseline, Census, ItemChoices, Level, Sighting};
+use veritar_history::{Baseline, Census, ItemChoices, Level};
 use veritar_verify::{BackupSurvey, Outcome, SurveyRequest, verify};
 
 use super::BackupOptions;
@@ -124,11 +124,11 @@ fn read_last_chain(baseline: &mut Baseline, receipts: &[&Receipt], options: &Bac
         let Some(verified) = read_again(earlier, &[], None, options, context) else { continue };
         let census = verified.facts.census.as_deref();
         // The census of an increment without listings would make its unchanged files look lost.
-        if earlier.is_incremental() && verified.facts.listing.is_none() && census.is_some() {
-            baseline.read_archives.insert(earlier.archive.clone());
-            continue;
+        let is_encrypted = !earlier.is_unencrypted();
+        match census.filter(|_| earlier.is_incremental() && verified.facts.listing.is_none()) {
+            Some(changes) => earlier.add_changes_to_baseline(baseline, changes, is_encrypted),
+            None => _ = earlier.add_to_baseline(baseline, census, is_encrypted, &choices_for(earlier, options)),
         }
-        earlier.add_to_baseline(baseline, census, !earlier.is_unencrypted(), &choices_for(earlier, options));
         if census.is_some() {
             baseline.read_archives.insert(earlier.archive.clone());
         }
@@ -162,9 +162,7 @@ pub(super) fn add_missing_items(
         let verified = is_needed.then(|| read_again(receipt, named_paths, unlock_key, options, context)).flatten();
         let Some(census) = verified.and_then(|verified| verified.facts.census) else { continue };
         if is_compared {
-            let backup =
-                Sighting { archive: receipt.archive.clone(), sequence: receipt.sequence, time: receipt.created };
-            complete.add(&census, backup, &ItemChoices::default());
+            complete.add(&census, receipt.sighting(), &ItemChoices::default());
         }
         if is_previous {
             baseline.add_missing_items(&census);

@@ -1,5 +1,7 @@
 //! Matches the user's acceptances with the items of a baseline, whose names may be hashed.
 
+use jiff::Timestamp;
+
 use super::acceptance::{AcceptedLoss, ItemChoices};
 use super::comparison::Baseline;
 use super::loss::{Loss, Sighting};
@@ -28,6 +30,31 @@ impl Baseline {
     pub fn has_accepted(&self, loss: &Loss) -> bool {
         let name = if loss.is_sealed { loss.name.as_str().into() } else { self.stored_name(&loss.name) };
         self.accepted_later.get(name.as_ref()) == Some(&loss.last.time)
+    }
+
+    /// Applies the `choices` of a backup that is not compared, such as an increment without listings. The next
+    /// comparison completes that, because only a census shows what has become of the items.
+    pub(crate) fn postpone_accepted(&mut self, choices: &ItemChoices) {
+        self.remember_accepted(choices);
+        let accepted = self.losses.iter().filter(|loss| self.is_covered(loss, choices));
+        let accepted: Vec<_> = accepted.map(|loss| (loss.name.clone(), loss.began())).collect();
+        self.postponed.extend(accepted);
+        self.hide_losses(&self.postponed_acceptances());
+    }
+
+    /// Returns `choices` together with the postponed acceptances, and forgets those.
+    pub(super) fn take_postponed(&mut self, choices: &ItemChoices) -> ItemChoices {
+        let mut choices = choices.clone();
+        choices.accepted.extend(self.postponed_acceptances());
+        self.postponed.clear();
+        choices
+    }
+
+    fn postponed_acceptances(&self) -> Vec<AcceptedLoss> {
+        let acceptance = |(name, since): &(String, Timestamp)| {
+            AcceptedLoss::exact(if name.is_empty() { "." } else { name }, *since, "")
+        };
+        self.postponed.iter().map(acceptance).collect()
     }
 
     /// Removes the `accepted` items from the list of losses, as the next backup will.

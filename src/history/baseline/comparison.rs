@@ -12,12 +12,12 @@ use serde::{Deserialize, Serialize};
 
 use super::acceptance::ItemChoices;
 use super::ancestry::Ancestry;
+use super::arrivals::Arrivals;
 use super::loss::{Loss, Sighting};
 use super::moves::{Move, Moves};
 use super::returns::SupersededLoss;
-use super::sealing::sealed;
+use super::sealing::{seal_keys, sealed};
 use super::severity::{LossCause, is_substantial};
-
 use super::tracked::{Absence, Tracked, is_remainder};
 use crate::census::{Census, Item, ItemKey, ItemKind, Naming, ancestors, inside, is_zero};
 
@@ -63,6 +63,12 @@ pub struct Baseline {
     /// Earlier releases pack the objects of products separately.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub(super) packed_objects: Option<String>,
+    /// The directories to which increments without listings have added files since the latest compared backup.
+    #[serde(skip_serializing_if = "BTreeMap::is_empty")]
+    pub(super) arrivals: BTreeMap<String, Arrivals>,
+    /// If there are many of those, this has them like `packed_items`.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub(super) packed_arrivals: Option<String>,
     /// The losses whose place other data has taken.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub(super) superseded: Vec<SupersededLoss>,
@@ -75,6 +81,10 @@ pub struct Baseline {
     #[serde(skip_serializing_if = "BTreeMap::is_empty")]
     #[schemars(with = "BTreeMap<String, String>")]
     pub(super) accepted_later: BTreeMap<String, Timestamp>,
+    /// The losses that were accepted since the latest compared backup, each with its start (RFC 3339).
+    #[serde(skip_serializing_if = "BTreeSet::is_empty")]
+    #[schemars(with = "Vec<(String, String)>")]
+    pub(super) postponed: BTreeSet<(String, Timestamp)>,
     ancestry: Ancestry,
     /// The baselines of joined series, with the items that no later backup has had. They stay separate because their
     /// names can have another salt.
@@ -158,7 +168,7 @@ impl Baseline {
             let is_data = matches!(item.kind, ItemKind::Database | ItemKind::Table);
             if (is_data || item.naming != Naming::None) && !self.knows(name) {
                 let tracked = self.items.entry(self.stored_name(name).into_owned()).or_default();
-                tracked.see(*item, ItemKey::of(name), true);
+                tracked.see(*item, ItemKey::of(name), census);
                 tracked.establish();
             }
         }
@@ -203,11 +213,11 @@ impl Baseline {
             joined.seal(salt);
         }
         if self.salt.is_none() {
-            self.items =
-                std::mem::take(&mut self.items).into_iter().map(|(name, item)| (sealed(&name, salt), item)).collect();
-            for accepted in [&mut self.accepted_databases, &mut self.accepted_later] {
-                *accepted = accepted.iter().map(|(name, time)| (sealed(name, salt), *time)).collect();
-            }
+            seal_keys(&mut self.items, salt);
+            seal_keys(&mut self.arrivals, salt);
+            seal_keys(&mut self.accepted_databases, salt);
+            seal_keys(&mut self.accepted_later, salt);
+            self.postponed = self.postponed.iter().map(|(name, since)| (sealed(name, salt), *since)).collect();
             for SupersededLoss { loss, .. } in &mut self.superseded {
                 loss.name = sealed(&loss.name, salt);
                 loss.is_sealed = true;
@@ -238,7 +248,8 @@ impl Baseline {
     pub fn forget_items(&mut self) {
         self.had_sampled_databases = self.may_lack_databases();
         self.items.clear();
-        (self.packed_items, self.packed_objects) = (None, None);
+        self.arrivals.clear();
+        (self.packed_items, self.packed_objects, self.packed_arrivals) = (None, None, None);
         for joined in &mut self.joined {
             joined.forget_items();
         }
@@ -278,6 +289,7 @@ impl Baseline {
     pub fn add(&mut self, census: &Census, backup: Sighting, choices: &ItemChoices) -> Vec<Loss> {
         debug_assert!(self.packed_items.is_none());
         let census = &*census.with_all_items();
+        let choices = &self.take_postponed(choices);
         let is_in_joined = |name: &&String| self.joined.iter().any(|joined| joined.knows(name));
         let taken_over: BTreeSet<&String> = census.items.keys().filter(is_in_joined).collect();
         self.remember_accepted(choices);
@@ -298,6 +310,7 @@ impl Baseline {
         let previous = std::mem::replace(&mut self.latest, backup);
         self.forget_recounted(&stored);
         self.keep_remainders(&previous, choices);
+        self.track_scrambled_arrivals(census);
         self.find_superseded(&stored, &previous, choices);
 
         self.forget_new_mail(census);
@@ -315,21 +328,14 @@ impl Baseline {
             };
             if !tracked.is_lost() || !tracked.has_collapsed(item, is_size_known) {
                 // A database that is the whole backup matters, however small it is.
-                tracked.see(
-                    Item { is_minor: item.is_minor && !name.is_empty(), ..*item },
-                    ItemKey::of(name),
-                    is_size_known,
-                );
-                if !census.counts_scrambled {
-                    tracked.readable = 0;
-                }
+                tracked.see(Item { is_minor: item.is_minor && !name.is_empty(), ..*item }, ItemKey::of(name), census);
                 if taken_over.contains(name) {
                     tracked.establish();
                 }
             }
         }
-        for (name, streak) in renamed {
-            self.items.entry(name).and_modify(|tracked| tracked.continue_streak(streak));
+        for (new_name, before) in renamed {
+            self.follow_move(new_name, before, &stored, &previous, choices);
         }
         self.end_losses_of_spools(choices);
         self.backups = self.backups.saturating_add(1);
@@ -382,8 +388,8 @@ impl Baseline {
         self.items = items;
     }
 
-    /// Returns the new name and the streak of each item that has moved.
-    fn find_absences(&mut self, census: &Census, previous: &Sighting, choices: &ItemChoices) -> Vec<(String, u64)> {
+    /// Returns the items that have moved, each with its new name.
+    fn find_absences(&mut self, census: &Census, previous: &Sighting, choices: &ItemChoices) -> Vec<(String, Tracked)> {
         // In a backup of logs, nothing is volatile.
         let is_all_volatile =
             self.items.values().all(|tracked| tracked.item.is_volatile || tracked.item.naming != Naming::None);
@@ -409,12 +415,12 @@ impl Baseline {
             if is_accepted && tracked.item.kind == ItemKind::Database {
                 accepted_databases.push((name.clone(), tracked.last.as_ref().unwrap_or(previous).clone()));
             }
-            let is_rotated = is_new_absence && census.has_rotated_away(name, &tracked.item);
+            let is_rotated = is_new_absence && !is_scrambled && census.has_rotated_away(name, &tracked.item);
             let is_unwatched =
                 !is_absent && !tracked.is_lost() && census.has_left_out(name, &tracked.item, tracked.key());
             if moved == Some(Move::Certain) && !tracked.is_volatile() {
                 let new_name = moves.as_ref().and_then(|moves| moves.new_name(name));
-                renamed.extend(new_name.map(|new_name| (new_name.to_owned(), tracked.streak)));
+                renamed.extend(new_name.map(|new_name| (new_name.to_owned(), tracked.clone())));
             }
             if is_accepted && is_substantial(&tracked.item) && census.has_emptied(name) {
                 changed.push((name.clone(), Some(tracked.after_acceptance(previous, self.latest.time))));
@@ -434,6 +440,7 @@ impl Baseline {
                 let backups = if tracked.item.object.is_some() { self.backups_with_objects } else { self.backups };
                 let is_loss = is_scrambled || tracked.is_expected(backups, is_watched);
                 let was_empty = tracked.absence.as_ref().is_some_and(|absence| absence.left.is_none());
+                let known_files = tracked.known_files();
                 let new_absence =
                     || Box::new(Absence { since: self.latest.time, is_loss, cause, ..Absence::default() });
                 let absence = tracked.absence.get_or_insert_with(new_absence);
@@ -444,9 +451,7 @@ impl Baseline {
                 absence.is_loss |= is_named && !absence.is_named && tracked.item.naming == Naming::Path;
                 absence.is_named = is_named;
                 absence.remainder = now.copied().filter(is_remainder);
-                absence.left = now.copied().filter(|now| now.amount() > 0);
-                let counted = now.filter(|_| census.counts_scrambled && !census.is_incremental);
-                absence.readable = counted.map_or(0, Tracked::watched_readable_files);
+                absence.set_left(now.filter(|now| now.amount() > 0), known_files, census);
                 absence.is_unreadable = census.is_unreadable(name) || (absence.is_unreadable && !is_absent);
                 tracked.item.is_minor |= moved == Some(Move::Possible);
                 tracked.follow_refills(was_empty);
@@ -495,7 +500,7 @@ impl Baseline {
         for (name, tracked) in self.items.iter().filter(|(_, tracked)| tracked.is_lost()) {
             let covers = |parent: &Tracked| {
                 let is_as_protected = parent.is_severe() || !(tracked.is_severe() || tracked.is_still_named());
-                parent.is_lost() && parent.last == tracked.last && is_as_protected
+                parent.is_lost() && parent.is_lost_together_with(tracked) && is_as_protected
             };
             let is_covered = ancestors(name)
                 .filter_map(|parent| self.items.get(parent))

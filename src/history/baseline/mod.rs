@@ -6,6 +6,7 @@
 mod acceptance;
 mod accepted_losses;
 mod ancestry;
+mod arrivals;
 mod comparison;
 mod keys;
 mod loss;
@@ -13,6 +14,7 @@ mod moves;
 mod omissions;
 mod packing;
 mod protection;
+mod readable;
 mod refills;
 mod returns;
 mod sealing;

@@ -1,6 +1,12 @@
 //! Hides the names in the baseline of an encrypted archive, because its receipt is not encrypted.
 
+use std::collections::BTreeMap;
+
 const HASH_DIGITS: usize = 10;
+
+pub(super) fn seal_keys<T>(by_name: &mut BTreeMap<String, T>, salt: &str) {
+    *by_name = std::mem::take(by_name).into_iter().map(|(name, value)| (sealed(&name, salt), value)).collect();
+}
 
 /// Replaces each component of `name` with a salted hash, so that items stay below their parents.
 pub(super) fn sealed(name: &str, salt: &str) -> String {

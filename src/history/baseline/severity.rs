@@ -9,7 +9,7 @@ use super::tracked::Tracked;
 use crate::census::{Census, Item, ItemKind, Naming, ObjectKind};
 
 /// Smaller directories and tables are emptied in everyday use.
-const MIN_FILES: u64 = 10;
+pub(super) const MIN_FILES: u64 = 10;
 const MIN_ROWS: u64 = 100;
 
 /// A swarm can lose all objects of one kind when a stack is removed, but hardly this many.
@@ -57,7 +57,7 @@ impl Tracked {
         is_emptied.then_some(LossCause::Emptied)
     }
 
-    /// Whether the readable files have halved since the last full backup, and scrambled ones have taken their place.
+    /// Whether the readable files have halved, and scrambled ones have taken their place.
     pub(super) fn is_scrambled_in(&self, now: &Item) -> bool {
         let fall = self.readable.saturating_sub(now.readable_files());
         let growth = now.scrambled.saturating_sub(self.item.scrambled);
@@ -67,11 +67,5 @@ impl Tracked {
     /// Whether `now` has more than half as many readable files as this item had.
     pub(super) fn is_half_readable_in(&self, now: &Item) -> bool {
         now.readable_files().saturating_mul(2) > self.readable
-    }
-
-    /// Returns the readable files of `item` if there are enough for a comparison, and otherwise 0.
-    pub(super) fn watched_readable_files(item: &Item) -> u64 {
-        let is_watched = matches!(item.kind, ItemKind::Directory | ItemKind::Archive) && !item.is_volatile;
-        Some(item.readable_files()).filter(|files| is_watched && *files >= MIN_FILES).unwrap_or_default()
     }
 }

@@ -9,7 +9,7 @@ use serde::{Deserialize, Serialize};
 use super::loss::Sighting;
 use super::refills::LargestRefill;
 use super::severity::{LossCause, is_substantial};
-use crate::census::{Item, ItemKey, ItemKind, LOST_FACTOR, Naming, Rank, Sketch, is_zero};
+use crate::census::{Census, Item, ItemKey, ItemKind, LOST_FACTOR, Naming, Rank, Sketch, is_zero};
 
 /// An item is expected once it had data in this many backups in a row.
 const MIN_STREAK: u64 = 3;
@@ -53,7 +53,7 @@ pub(crate) struct Tracked {
     /// Whether it has ever halved in normal use, so that it may also be emptied.
     #[serde(rename = "halved", skip_serializing_if = "std::ops::Not::not")]
     pub(super) has_halved: bool,
-    /// The files that did not look encrypted in the last full backup, if there were enough to watch.
+    /// The files that are known not to look encrypted. A full backup only records them if there are enough to watch.
     #[serde(skip_serializing_if = "is_zero")]
     pub(super) readable: u64,
     /// Whether its files have stayed the same from the backup before that.
@@ -102,7 +102,7 @@ pub(super) struct Absence {
     /// The data that the latest backup has in its place.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub(super) left: Option<Item>,
-    /// The files in `left` that do not look encrypted, if they were counted and are enough to watch.
+    /// The files in `left` that are known not to look encrypted.
     #[serde(skip_serializing_if = "is_zero")]
     pub(super) readable: u64,
     /// A summary of the names in the last data that was in its place.
@@ -119,12 +119,24 @@ pub(super) fn is_remainder(now: &Item) -> bool {
 }
 
 impl Tracked {
+    /// Returns an item with this many `readable` files, which only the backups up to `last` are known to have.
+    pub(super) fn last_seen_in(last: Sighting, item: Item, key: ItemKey, readable: u64) -> Self {
+        let ItemKey { rank, name_hash } = key;
+        Self { item, rank, name_hash, streak: 1, readable, last: Some(last), ..Self::default() }
+    }
+
+    /// Returns the item, or the data that is in its place.
+    pub(super) fn present_item(&self) -> Option<Item> {
+        self.absence.as_ref().map_or(Some(self.item), |absence| absence.left)
+    }
+
     pub(super) fn key(&self) -> ItemKey {
         ItemKey { rank: self.rank, name_hash: self.name_hash }
     }
 
-    /// Records that the latest backup has the item.
-    pub(super) fn see(&mut self, item: Item, key: ItemKey, is_size_known: bool) {
+    /// Records that the latest backup, whose `census` is given, has the item.
+    pub(super) fn see(&mut self, item: Item, key: ItemKey, census: &Census) {
+        let files = self.known_files().after(&item, census);
         if let Some(absence) = self.absence.take() {
             // A cache is refilled with other files. If the same ones return, their disk was not mounted.
             let was_outage = item.kind != ItemKind::Table && self.item.names.resembles(item.names);
@@ -147,12 +159,9 @@ impl Tracked {
         self.has_lasting_files = self.item.fingerprint.is_found_in(item.fingerprint);
         let is_comparable = self.streak > 0 && self.item.count.is_some() == item.count.is_some();
         self.before = Some(self.item.amount()).filter(|before| is_comparable && *before < item.amount());
-        if is_size_known {
-            self.item = item;
-            self.readable = Self::watched_readable_files(&item);
-        } else {
-            self.item = Item { bytes: item.bytes.max(self.item.bytes), scrambled: self.item.scrambled, ..item };
-        }
+        let bytes = if census.is_incremental { item.bytes.max(self.item.bytes) } else { item.bytes };
+        self.item = Item { bytes, unchanged: 0, ..item };
+        self.set_known_files(files);
         (self.rank, self.name_hash) = (key.rank, key.name_hash);
         self.streak = self.streak.saturating_add(1);
         self.last = None;
@@ -317,6 +326,15 @@ impl Tracked {
 
     pub(super) fn is_lost(&self) -> bool {
         self.absence.as_ref().is_some_and(|absence| absence.is_loss)
+    }
+
+    /// Whether one event explains the absence of both items. An increment can be the last backup of only one of them.
+    pub(super) fn is_lost_together_with(&self, other: &Self) -> bool {
+        let scrambled_since = |tracked: &Self| {
+            let absence = tracked.absence.as_ref().filter(|absence| absence.cause == Some(LossCause::Scrambled));
+            absence.map(|absence| absence.since)
+        };
+        self.last == other.last || scrambled_since(self).is_some_and(|since| scrambled_since(other) == Some(since))
     }
 
     /// Whether the latest census neither has the item nor proves its absence.

@@ -67,6 +67,9 @@ pub struct Census {
     /// Whether the counts include unchanged files, whose sizes and content are unknown.
     #[serde(rename = "incremental", skip_serializing_if = "Not::not")]
     pub(crate) is_incremental: bool,
+    /// Whether the unchanged files of each directory were also counted by themselves.
+    #[serde(rename = "unchanged", skip_serializing_if = "Not::not")]
+    pub(crate) counts_unchanged: bool,
     /// Whether some names come from an encrypted archive or from encrypted members.
     #[serde(rename = "confidential", skip_serializing_if = "Not::not")]
     pub is_confidential: bool,
@@ -124,6 +127,12 @@ impl Census {
     /// Whether the archive, or one inside it, only lists some of its files.
     pub fn is_incremental(&self) -> bool {
         self.is_incremental
+    }
+
+    /// Returns how many files of its directory `item` the archive is known to have with readable content.
+    pub(crate) fn archived_readable_files(&self, item: &Item) -> u64 {
+        let is_known = self.counts_unchanged || !self.is_incremental;
+        if is_known { item.readable_files().saturating_sub(item.unchanged) } else { 0 }
     }
 
     /// Returns the innermost directory that has all files of the backup.
@@ -225,6 +234,9 @@ pub struct Item {
     /// The files of a directory that look encrypted.
     #[serde(skip_serializing_if = "is_zero")]
     pub(crate) scrambled: u64,
+    /// The files of a directory that an increment only lists.
+    #[serde(skip_serializing_if = "is_zero")]
+    pub(crate) unchanged: u64,
     /// Whether a file has a private key.
     #[serde(rename = "key", skip_serializing_if = "Not::not")]
     pub(crate) is_key: bool,
@@ -272,6 +284,7 @@ impl Item {
     pub(crate) fn readable_files(&self) -> u64 {
         self.count.unwrap_or_default().saturating_sub(self.scrambled)
     }
+
     /// Returns the count or, if there is none, the size.
     pub fn amount(&self) -> u64 {
         self.count.unwrap_or(self.bytes)
@@ -283,10 +296,11 @@ impl Item {
         self.names.add(name_hash);
     }
 
-    pub(super) fn add(&mut self, more: &Self) {
+    pub(crate) fn add(&mut self, more: &Self) {
         self.count = self.count.zip(more.count).map(|(count, more)| count.saturating_add(more));
         self.bytes = self.bytes.saturating_add(more.bytes);
         self.scrambled = self.scrambled.saturating_add(more.scrambled);
+        self.unchanged = self.unchanged.saturating_add(more.unchanged);
         self.names.merge(more.names);
         self.fingerprint.merge(more.fingerprint);
     }

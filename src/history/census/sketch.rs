@@ -47,7 +47,7 @@ impl Sketch {
         self.hashes().filter(|hash| *hash < limit && !larger.0.contains(hash)).count() * 2 <= self.hashes().count()
     }
 
-    fn hashes(self) -> impl Iterator<Item = u16> {
+    pub(crate) fn hashes(self) -> impl Iterator<Item = u16> {
         self.0.into_iter().filter(|hash| *hash != UNUSED)
     }
 }

@@ -69,6 +69,9 @@ impl Receipt {
         self.follow_trends(&Excuses { choices, accepted_bytes, has_new_layout: self.has_new_layout(previous) });
 
         let displaced = self.add_to_baseline(&mut baseline, census, is_encrypted, choices);
+        if census.is_none() {
+            baseline.postpone_accepted(choices);
+        }
         if let Some(part) = self.part() {
             let is_upgrade = self.is_upgrade_of(previous);
             baseline.mark_routine(|loss| is_routine_loss(part, loss, is_upgrade));
@@ -151,13 +154,10 @@ impl Receipt {
         is_encrypted: bool,
         choices: &ItemChoices,
     ) -> Vec<Loss> {
-        if is_encrypted || census.is_some_and(|census| census.is_confidential) {
-            baseline.seal(&blake3::hash(format!("{} {}", self.secret_id(), self.created).as_bytes()).to_hex());
-        }
+        self.hide_secret_names(baseline, census, is_encrypted);
         let Some(census) = census else { return Vec::new() };
 
-        let backup = Sighting { archive: self.archive.clone(), sequence: self.sequence, time: self.created };
-        let displaced = baseline.add(census, backup, choices);
+        let displaced = baseline.add(census, self.sighting(), choices);
         if let Some(job) = self.job.as_ref().filter(|job| job.is_narrowed && job.started == self.created) {
             baseline.mark_unrelated_losses(&job.omitted);
         }
@@ -167,6 +167,23 @@ impl Receipt {
         let job = self.job.as_ref().map_or("", |job| &job.id);
         baseline.set_writer(&format!("{} {} {} {lineage}{job}", self.family, machine.id, machine.host));
         displaced
+    }
+
+    /// Adds the `census` of an increment that does not list its unchanged files to `baseline`.
+    pub fn add_changes_to_baseline(&self, baseline: &mut Baseline, census: &Census, is_encrypted: bool) {
+        self.hide_secret_names(baseline, Some(census), is_encrypted);
+        baseline.add_changes(census, &self.sighting());
+    }
+
+    fn hide_secret_names(&self, baseline: &mut Baseline, census: Option<&Census>, is_encrypted: bool) {
+        if is_encrypted || census.is_some_and(|census| census.is_confidential) {
+            baseline.seal(&blake3::hash(format!("{} {}", self.secret_id(), self.created).as_bytes()).to_hex());
+        }
+    }
+
+    /// Returns this backup as a baseline names it.
+    pub fn sighting(&self) -> Sighting {
+        Sighting { archive: self.archive.clone(), sequence: self.sequence, time: self.created }
     }
 
     /// Returns the items that this backup lacks, and whose last copy retention keeps.

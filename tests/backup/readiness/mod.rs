@@ -7,6 +7,7 @@ mod failed_path;
 mod keys;
 mod levels;
 mod live_innodb;
+mod new_files;
 mod runs;
 mod spools;
 

@@ -101,9 +101,13 @@ impl Directory {
         }
 
         observed.findings.into_iter().for_each(|finding| receipt.add_warning(finding));
-        let census = is_comparable.then_some(observed.census);
         receipt.set_content_bytes(observed.content_bytes, None, None);
-        let baseline = series.baseline(&receipt, |archive| self.receipts.get(archive)?.baseline.as_ref().map(unpacked));
+        let load = |archive: &str| self.receipts.get(archive)?.baseline.as_ref().map(unpacked);
+        let mut baseline = series.baseline(&receipt, load);
+        if !is_comparable {
+            receipt.add_changes_to_baseline(&mut baseline, &observed.census, true);
+        }
+        let census = is_comparable.then_some(observed.census);
         receipt.compare(baseline, None, census.as_ref(), true, &run.choices.for_series(|series| series == SERIES));
 
         self.receipts.insert(name.clone(), receipt.clone());

@@ -147,11 +147,6 @@ impl Source {
         self.places.iter().all(Place::is_as_intended) && self.image_bytes == self.intended_image_bytes
     }
 
-    /// Whether a place has been given up and filled with other files since the `earlier` state.
-    pub fn has_new_files_since(&self, earlier: &Self) -> bool {
-        self.places.iter().zip(&earlier.places).any(|(now, then)| now.names != then.names)
-    }
-
     /// Whether the user has accepted the size that was too small in the `earlier` state.
     pub fn has_accepted_size_of(&self, earlier: &Self) -> bool {
         earlier.image_bytes != earlier.intended_image_bytes && earlier.image_bytes == self.intended_image_bytes

@@ -113,12 +113,7 @@ impl Site {
         // An increment of unknown level seems to have removed each unchanged directory. That is only a warning, and it
         // stays one whatever happens to the directory before the next full backup.
         let is_unobserved = self.is_unknown_increment(night - 1) || (is_increment && !self.job.is_level_known(night));
-        // Only full backups are compared, so files that none has had may have been encrypted from the start.
-        let last = &self.nights[night - 1];
-        let has_unknown_files = last.source.has_new_files_since(&self.nights[last.full_night].source);
-        let is_hidden = (is_unobserved && event.harms_directory())
-            || (has_unknown_files && matches!(event, Event::Ransomware { .. }));
-        (if is_hidden { Event::Nothing } else { event }, level)
+        (if is_unobserved && event.harms_directory() { Event::Nothing } else { event }, level)
     }
 
     fn back_up(&mut self, source: &Source, level: Level, accepted: Vec<AcceptedLoss>) {

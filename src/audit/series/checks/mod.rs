@@ -111,10 +111,10 @@ pub(super) fn check_series(
         }
     };
     let MissingFiles { losses: mut lost_required, incomplete: without_required } = checks.check_statements(details);
-    let indexes: Vec<_> = compared.iter().filter_map(|backup| Some((backup.record?, backup.start()))).collect();
+    let with_increments = contents::with_increments(&backups, &compared, records);
     let choices = checks.accepted.choices.clone();
     let losses::Comparison { mut losses, with_losses, .. } =
-        losses::find(&indexes, records, censuses, &choices, &|loss| checks.is_severe_loss(loss));
+        losses::find(&with_increments, records, censuses, &choices, &|loss| checks.is_severe_loss(loss));
     lost_files::add_essential(&mut losses, &compared, details, &choices);
     losses.retain(|loss| !checks.is_routine_loss(loss));
     let newest_intact = compared.last().map(|backup| backup.name()).unwrap_or_default();
@@ -196,7 +196,7 @@ pub(super) fn check_series(
         has_omitted_backups: backups.iter().any(|backup| observed.with_omitted_successors.contains(&backup.path)),
         contents: if part.is_none() { contents::over_time(&compared, &losses, censuses) } else { None },
         losses,
-        hidden_losses: losses::hidden(&indexes, records, censuses, &choices, series_name),
+        hidden_losses: losses::hidden(&with_increments, records, censuses, &choices, series_name),
         backups,
     })
 }

@@ -81,13 +81,18 @@ impl CensusTaker {
 
     /// Says that the file which was added last [looks encrypted](super::is_scrambled).
     pub fn add_scrambled(&mut self, path: &[u8]) {
+        self.count_last_file(path, |files| files.scrambled += 1);
+    }
+
+    /// Applies `count` to each total that includes the file which was added last.
+    fn count_last_file(&mut self, path: &[u8], count: fn(&mut Item)) {
         let path = normalized(path);
         if let Some(named) = &mut self.named {
-            named.add_scrambled(&path);
+            named.count_last_file(&path, count);
         }
         let (directory, name) = split_path(&path);
         if let Some(files) = self.pending.get_mut(directory).filter(|_| !is_volatile_file(name)) {
-            files.scrambled += 1;
+            count(files);
         }
     }
 
@@ -150,6 +155,7 @@ impl CensusTaker {
     pub fn add_unchanged(&mut self, path: &[u8]) {
         self.is_incremental = true;
         self.add_file(path, 0);
+        self.count_last_file(path, |files| files.unchanged += 1);
         self.add_unread(path);
     }
 
@@ -291,8 +297,12 @@ impl CensusTaker {
         self.add_unreadable_items();
         self.add_pending("");
         self.items.add("", Item { count: Some(0), ..Item::default() });
-        let mut census =
-            Census { is_incremental: self.is_incremental, counts_scrambled: true, ..self.items.into_census() };
+        let mut census = Census {
+            is_incremental: self.is_incremental,
+            counts_unchanged: self.is_incremental,
+            counts_scrambled: true,
+            ..self.items.into_census()
+        };
         census.keys = (self.takes_fingerprints && self.keys.len() <= MAX_KEYS).then_some(self.keys);
         census.empty = self.empty_directories.names(&mut self.place, &census);
         census.empty.append(&mut self.inner_empty);

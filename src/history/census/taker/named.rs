@@ -74,17 +74,17 @@ impl NamedPaths {
         }
     }
 
-    /// Counts the file that was added last as scrambled.
-    pub(super) fn add_scrambled(&mut self, path: &[u8]) {
+    /// Applies `count` to each total that includes the file which was added last.
+    pub(super) fn count_last_file(&mut self, path: &[u8], count: fn(&mut Item)) {
         if self.totals.contains_key(path) {
             return;
         }
         let is_volatile = self.place.innermost().is_volatile() || is_volatile_file(split_path(path).1);
         if let Some(totals) = self.totals.get_mut(self.place.named_path()).filter(|_| !is_volatile) {
-            totals.stable.scrambled += 1;
+            count(&mut totals.stable);
         }
         if let Some(shadowed) = self.shadowed_for(path) {
-            shadowed.add_scrambled(path);
+            shadowed.count_last_file(path, count);
         }
     }
 
