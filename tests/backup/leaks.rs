@@ -62,6 +62,32 @@ fn a_password_appears_in_no_output() {
     }
 }
 
+/// Returns each way in which two processes can write these pieces to one pipe.
+fn interleavings(left: &[&str], right: &[&str]) -> Vec<String> {
+    let (Some((own, left_rest)), Some((other, right_rest))) = (left.split_first(), right.split_first()) else {
+        return vec![[left, right].concat().concat()];
+    };
+    let left_first = interleavings(left_rest, right).into_iter().map(|rest| format!("{own}{rest}"));
+    left_first.chain(interleavings(left, right_rest).into_iter().map(|rest| format!("{other}{rest}"))).collect()
+}
+
+#[test]
+fn a_password_stays_hidden_however_the_traces_of_a_pipeline_mix() {
+    // strace shows that dash writes its traces in these pieces.
+    let mixtures = interleavings(&["+ ", "echo", " Tr0ub4dor@", "\n"], &["+ ", "gpg", " --passphrase-fd", " 0", "\n"]);
+    let with_message =
+        |(number, mixed): (usize, &String)| mixed.replace('@', &format!("{number:03}")) + "+ expr 1 + 2\nno route\n";
+    let shell = Shell::new("mkdir b; echo 'cat traces >&2; exit 1' > dump.sh");
+    shell.write("traces", mixtures.iter().enumerate().map(with_message).collect::<String>().as_bytes());
+
+    let (_, out, log) =
+        shell.run("veritar backup command --name shop --to b --unencrypted -v --format json -- sh dump.sh");
+    assert!(!out.contains("Tr0ub4dor") && !log.contains("Tr0ub4dor"), "{out}{log}");
+    for harmless in ["\"+ expr 1 + 2\"", "\"no route\""] {
+        assert_eq!(out.matches(harmless).count(), mixtures.len(), "{out}");
+    }
+}
+
 #[test]
 fn decrypted_files_and_stored_results_are_private() {
     let shell = Shell::new(

@@ -17,8 +17,9 @@ use veritar_core::escaped_short;
 use zeroize::Zeroizing;
 
 use super::child::pipe_has_writer;
+use super::command::REDACTED;
 use super::discard::discard_rest;
-use super::passwords::mask_output;
+use super::passwords::{MixedTraces, mask_output};
 use super::redact::Redactor;
 
 /// The number of bytes from the end of stderr that are kept.
@@ -57,6 +58,7 @@ impl StderrReader {
         let last_activity = Arc::new(AtomicU64::new(0));
         let splitter = LineSplitter {
             redactor,
+            traces: MixedTraces::default(),
             line: Zeroizing::new(Vec::with_capacity(4 * MAX_LINE_BYTES)),
             tail: Tail::default(),
             lines: sender,
@@ -116,6 +118,7 @@ impl Tail {
 /// The state of the thread, which splits the output into lines and redacts them.
 struct LineSplitter {
     redactor: Redactor,
+    traces: MixedTraces,
     /// The unfinished line, which may still contain secrets.
     line: Zeroizing<Vec<u8>>,
     tail: Tail,
@@ -194,7 +197,13 @@ impl LineSplitter {
         let mut passwords = Vec::new();
         let masked = Zeroizing::new(mask_output(&Zeroizing::new(self.redactor.redact(&self.line)), &mut passwords));
         self.redactor.add_guessed(&passwords);
-        let line = if passwords.is_empty() { masked.to_vec() } else { self.redactor.redact(&masked) };
+        let line = if self.traces.is_mixed(&self.line, terminator == b"\n") {
+            REDACTED.as_bytes().to_vec()
+        } else if passwords.is_empty() {
+            masked.to_vec()
+        } else {
+            self.redactor.redact(&masked)
+        };
         // `clear` alone would leave the bytes in memory.
         self.line.fill(0);
         self.line.clear();

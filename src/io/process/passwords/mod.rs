@@ -3,6 +3,7 @@
 //! Only the password itself is masked. The rest of the line tells two jobs apart, and shows whether tar makes
 //! increments. A reference such as `$PASSWORD` is no secret, and is kept too.
 
+mod mixed_traces;
 mod options;
 mod output;
 mod values;
@@ -17,6 +18,7 @@ use super::command::{REDACTED, quoted};
 use super::words::{Word, ends_word, simple_commands};
 use options::Program;
 
+pub(super) use mixed_traces::MixedTraces;
 pub(super) use output::in_variable;
 pub use output::mask_output;
 
