@@ -8,7 +8,7 @@ use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::time::UNIX_EPOCH;
 
-use veritar_archive::{FileName, Volume, VolumeLog, join_volumes};
+use veritar_archive::{ExpectedContent, Volume, VolumeLog, join_volumes};
 use veritar_core::{Finding, Location, SuffixRole, code, suffix_role};
 use veritar_envelope::{Format, LayerReport};
 use veritar_io::{
@@ -323,9 +323,9 @@ impl Archive {
         Self { is_encrypted_later: true, ..Self::from_source("", source) }
     }
 
-    /// Says that this is the member at `path`, which the user has not chosen, and which need not be a backup.
-    pub(crate) fn found_at(self, path: &[u8]) -> Self {
-        Self { may_hold_any_data: !FileName::new(path).inside_layers().promise().is_backup(), ..self }
+    /// Says what the name of this member promises inside its layers. The user has not chosen it as a backup.
+    pub(crate) fn promising(self, content: ExpectedContent) -> Self {
+        Self { may_hold_any_data: !content.is_backup(), ..self }
     }
 
     /// Sets the file name, for bytes that were read from a file. The name helps to recognise their content.

@@ -162,13 +162,12 @@ impl InnerArchive {
         let mut options = self.options.base.read.clone();
         options.limits = options.limits.with_budget(self.budget.clone());
         options.limits.sqlite_log_bytes = self.sqlite_log_bytes;
-        let name = FileName::new(&self.path);
-        let is_named_like_backup = name.inside_layers().promise().is_backup();
+        let promise = FileName::new(&self.path).inside_layers().promise();
         let is_raised = options.limits.ratio_after_bytes > Limits::default().ratio_after_bytes;
-        if !is_named_like_backup && !is_raised {
+        if !promise.is_backup() && !is_raised {
             options.limits.ratio_after_bytes = options.limits.ratio_after_bytes.min(MAX_RATIO_AFTER_BYTES);
         }
-        let member = Archive::of_member(source).found_at(&self.path);
+        let member = Archive::of_member(source).promising(promise);
         ArchiveReader::open_layers(member, &options, secrets, GzipDecoding::Sequential)
     }
 

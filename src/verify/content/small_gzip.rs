@@ -40,10 +40,10 @@ impl GzipCheck {
             options.limits.output_bytes = max_bytes;
         }
         let check = || -> Result<bool, Error> {
-            let member = Archive::of_member(Box::new(MemorySource::new(content))).found_at(path);
+            let name = FileName::new(path).inside_layers();
+            let member = Archive::of_member(Box::new(MemorySource::new(content))).promising(name.promise());
             let secrets = &mut KnownSecrets::default();
             let mut reader = ArchiveReader::open_layers(member, &options, secrets, GzipDecoding::Sequential)?;
-            let name = FileName::new(path).inside_layers();
             let is_gzip = reader.formats() == [Format::Gzip];
             let head = reader.peek(HEAD_BYTES)?;
             let kind = classify(name, head, ContentOrigin::Member);

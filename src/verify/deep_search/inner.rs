@@ -123,7 +123,8 @@ impl InnerArchives {
         }
         let (shared, path) = (Arc::clone(self), path.to_vec());
         let thread = ConsumerThread::spawn("inner-archive", move |chunks| {
-            let archive = Archive::inside("", &path, Box::new(BufferedSource::new(chunks))).found_at(&path);
+            let promise = FileName::new(&path).inside_layers().promise();
+            let archive = Archive::inside("", &path, Box::new(BufferedSource::new(chunks))).promising(promise);
             shared.read(archive, new_sink).unwrap_or_else(|error| InnerResult::failed(error.to_string()))
         });
         thread.map(InnerReading).map_err(|error| error.to_string())
