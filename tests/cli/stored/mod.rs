@@ -99,7 +99,8 @@ fn a_stored_list_does_not_hide_an_irregular_end() {
     // The first two blocks are the header and the content of the first file.
     let shell = Shell::new(
         "echo 1 > first; echo 2 > second; tar -cf intact.tar first second
-        head -c 1024 intact.tar > truncated.tar; { cat intact.tar; seq 9000 | head -c 10240; } > trailing.tar",
+        head -c 1024 intact.tar > truncated.tar
+        seq 9000 > text; { cat intact.tar; head -c 10240 text; } > trailing.tar",
     );
     for archive in ["truncated.tar", "trailing.tar"] {
         for command in [format!("list {archive}"), format!("find first {archive}")] {
