@@ -15,6 +15,7 @@ use super::comparison::Baseline;
 use super::loss::{Loss, Sighting};
 use super::readable::is_watched;
 use super::returns::SupersededLoss;
+use super::scrambled_siblings::ScrambledSiblings;
 use super::severity::LossCause;
 use super::tracked::Tracked;
 use crate::census::{Census, Item, ItemKey, Sketch, ancestors, is_zero};
@@ -34,6 +35,9 @@ const ALARM_FACTOR: u64 = 4;
 pub(super) struct Arrivals {
     /// The directory, with a low estimate of its files.
     item: Item,
+    /// A hash of the last component of its name.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    name_hash: Option<u32>,
     /// The readable files that were known before the increments.
     #[serde(skip_serializing_if = "is_zero")]
     known: u64,
@@ -48,12 +52,13 @@ pub(super) struct Arrivals {
 
 impl Arrivals {
     /// Starts with what the `latest` compared backup had under the name of `tracked`.
-    fn new(tracked: Option<&Tracked>, latest: &Sighting) -> Self {
+    fn new(tracked: Option<&Tracked>, key: ItemKey, latest: &Sighting) -> Self {
         let files = tracked.map(Tracked::known_files).unwrap_or_default();
         let present = tracked.and_then(Tracked::present_item).unwrap_or_default();
         let count = Some(files.readable.saturating_add(files.scrambled));
         Self {
             item: Item { count, scrambled: files.scrambled, ..present },
+            name_hash: key.name_hash,
             known: files.readable,
             scrambled: 0,
             name_hashes: present.names.hashes().collect(),
@@ -96,13 +101,16 @@ impl Arrivals {
         self.item.readable_files() == self.known && self.scrambled == 0
     }
 
+    fn readable(&self) -> u64 {
+        // The estimate is too high if files come and go, so it must not let the usual encrypted files raise an alarm.
+        self.item.readable_files().saturating_sub(self.item.scrambled).max(self.known)
+    }
+
     /// Returns the directory as it was after the increments, if it is scrambled in `now`.
     fn scrambled_in(&self, now: &Item, key: ItemKey) -> Option<Tracked> {
-        // The estimate is too high if files come and go, so it must not let the usual encrypted files raise an alarm.
-        let readable = self.item.readable_files().saturating_sub(self.item.scrambled).max(self.known);
         let Item { count, bytes, scrambled, names, fingerprint, .. } = self.item;
         let item = Item { count, bytes, scrambled, names, fingerprint, ..*now };
-        let tracked = Tracked::last_seen_in(self.last.clone(), item, key, readable);
+        let tracked = Tracked::last_seen_in(self.last.clone(), item, key, self.readable());
         tracked.is_scrambled_in(now).then_some(tracked)
     }
 }
@@ -115,9 +123,10 @@ impl Baseline {
             return;
         }
         for (name, changes) in census.with_all_items().items.iter().filter(|(_, item)| is_watched(item)) {
+            let key = ItemKey::of(name);
             let name = self.stored_name(name).into_owned();
             let known = self.arrivals.remove(&name);
-            let mut arrivals = known.unwrap_or_else(|| Arrivals::new(self.items.get(&name), self.latest()));
+            let mut arrivals = known.unwrap_or_else(|| Arrivals::new(self.items.get(&name), key, self.latest()));
             arrivals.add(changes, census.archived_readable_files(changes), increment);
             if !arrivals.is_empty() && self.arrivals.len() < MAX_DIRECTORIES {
                 self.arrivals.insert(name, arrivals);
@@ -125,8 +134,8 @@ impl Baseline {
         }
     }
 
-    /// Ends the arrivals. Those that are scrambled in `census` become items, whose loss the comparison then finds.
-    pub(super) fn track_scrambled_arrivals(&mut self, census: &Census) {
+    /// Ends the arrivals. Those that may be scrambled in `census` become items, whose loss the comparison then finds.
+    pub(super) fn track_scrambled_arrivals(&mut self, census: &Census, siblings: &ScrambledSiblings<'_>) {
         let arrivals = std::mem::take(&mut self.arrivals);
         if arrivals.is_empty() {
             return;
@@ -136,8 +145,11 @@ impl Baseline {
             watched.map(|(name, item)| (self.stored_name(name).into_owned(), (ItemKey::of(name), item))).collect();
         // A directory that is gone may have been renamed, which the names of its files then show.
         let mut gone_by_hash = BTreeMap::new();
-        for (_, gone) in arrivals.iter().filter(|(name, _)| !present.contains_key(*name)) {
+        for (name, gone) in arrivals.iter().filter(|(name, _)| !present.contains_key(*name)) {
             gone_by_hash.extend(gone.item.names.hashes().map(|hash| (hash, gone)));
+            if siblings.may_have_replaced(name, gone.readable()) {
+                self.track_replaced(name, gone);
+            }
         }
 
         let mut superseded = BTreeSet::new();
@@ -160,6 +172,17 @@ impl Baseline {
                 Some(known) if known.absence.is_none() && known.is_scrambled_in(now) => {}
                 _ => _ = self.items.insert(name, before),
             }
+        }
+    }
+
+    fn track_replaced(&mut self, name: &str, gone: &Arrivals) {
+        let key = ItemKey { name_hash: gone.name_hash, ..ItemKey::of(name) };
+        let before = Tracked::last_seen_in(gone.last.clone(), gone.item, key, gone.readable());
+        if self.items.get(name).is_some_and(Tracked::is_lost) {
+            let loss = Loss { since: Some(self.latest().time), is_reported: false, ..self.loss(name, &before) };
+            self.superseded.push(SupersededLoss { loss, item: before.item });
+        } else {
+            self.items.insert(name.to_owned(), before);
         }
     }
 

@@ -16,6 +16,7 @@ use super::arrivals::Arrivals;
 use super::loss::{Loss, Sighting};
 use super::moves::{Move, Moves};
 use super::returns::SupersededLoss;
+use super::scrambled_siblings::ScrambledSiblings;
 use super::sealing::{seal_keys, sealed};
 use super::severity::{LossCause, is_substantial};
 use super::tracked::{Absence, Tracked, is_remainder};
@@ -310,11 +311,12 @@ impl Baseline {
         let previous = std::mem::replace(&mut self.latest, backup);
         self.forget_recounted(&stored);
         self.keep_remainders(&previous, choices);
-        self.track_scrambled_arrivals(census);
-        self.find_superseded(&stored, &previous, choices);
+        let siblings = ScrambledSiblings::new(&self.items, &stored);
+        self.track_scrambled_arrivals(census, &siblings);
+        self.find_superseded(&stored, &siblings, &previous, choices);
 
         self.forget_new_mail(census);
-        let renamed = self.find_absences(&stored, &previous, choices);
+        let renamed = self.find_absences(&stored, &siblings, &previous, choices);
         self.find_replaced_keys(&stored);
         self.end_losses_of_spools(choices);
 
@@ -389,7 +391,13 @@ impl Baseline {
     }
 
     /// Returns the items that have moved, each with its new name.
-    fn find_absences(&mut self, census: &Census, previous: &Sighting, choices: &ItemChoices) -> Vec<(String, Tracked)> {
+    fn find_absences(
+        &mut self,
+        census: &Census,
+        siblings: &ScrambledSiblings<'_>,
+        previous: &Sighting,
+        choices: &ItemChoices,
+    ) -> Vec<(String, Tracked)> {
         // In a backup of logs, nothing is volatile.
         let is_all_volatile =
             self.items.values().all(|tracked| tracked.item.is_volatile || tracked.item.naming != Naming::None);
@@ -438,7 +446,8 @@ impl Baseline {
                     || is_named
                     || self.is_named_in(name, &choices.watched);
                 let backups = if tracked.item.object.is_some() { self.backups_with_objects } else { self.backups };
-                let is_loss = is_scrambled || tracked.is_expected(backups, is_watched);
+                let may_be_scrambled = is_scrambled || siblings.may_have_replaced(name, tracked.readable);
+                let is_loss = may_be_scrambled || tracked.is_expected(backups, is_watched);
                 let was_empty = tracked.absence.as_ref().is_some_and(|absence| absence.left.is_none());
                 let known_files = tracked.known_files();
                 let new_absence =

@@ -17,6 +17,7 @@ mod protection;
 mod readable;
 mod refills;
 mod returns;
+mod scrambled_siblings;
 mod sealing;
 mod severity;
 mod tracked;

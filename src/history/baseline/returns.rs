@@ -14,6 +14,7 @@ use serde::{Deserialize, Serialize};
 use super::acceptance::ItemChoices;
 use super::comparison::Baseline;
 use super::loss::{Loss, Sighting};
+use super::scrambled_siblings::ScrambledSiblings;
 use super::severity::LossCause;
 use super::tracked::Tracked;
 use crate::census::{Census, Item, ItemKind, inside};
@@ -30,9 +31,15 @@ pub(super) struct SupersededLoss {
 
 impl Baseline {
     /// Updates the superseded losses with the next `census`, before the items are.
-    pub(super) fn find_superseded(&mut self, census: &Census, previous: &Sighting, choices: &ItemChoices) {
+    pub(super) fn find_superseded(
+        &mut self,
+        census: &Census,
+        siblings: &ScrambledSiblings<'_>,
+        previous: &Sighting,
+        choices: &ItemChoices,
+    ) {
         let mut superseded = std::mem::take(&mut self.superseded);
-        superseded.extend(self.losses.iter().filter_map(|loss| self.superseded_now(loss, census, previous)));
+        superseded.extend(self.losses.iter().filter_map(|loss| self.superseded_now(loss, census, siblings, previous)));
         let just_lost: BTreeSet<&String> =
             superseded.iter().filter(|found| found.loss.last == *previous).map(|found| &found.loss.name).collect();
         let replaced: Vec<SupersededLoss> = self
@@ -61,7 +68,13 @@ impl Baseline {
 
     /// Returns what the tracking of a lost item would overlook in this backup: the loss itself if it ends without a
     /// return, or else the loss of the data that has arrived in its place.
-    fn superseded_now(&self, loss: &Loss, census: &Census, previous: &Sighting) -> Option<SupersededLoss> {
+    fn superseded_now(
+        &self,
+        loss: &Loss,
+        census: &Census,
+        siblings: &ScrambledSiblings<'_>,
+        previous: &Sighting,
+    ) -> Option<SupersededLoss> {
         let tracked = self.items.get(&loss.name).filter(|tracked| tracked.last.as_ref() == Some(&loss.last))?;
         let now = census.items.get(&loss.name).filter(|now| now.amount() > 0);
         let is_size_known = !census.is_incremental;
@@ -84,7 +97,7 @@ impl Baseline {
             ));
         }
 
-        let newcomer = tracked.newcomer()?;
+        let newcomer = tracked.newcomer(siblings.may_have_replaced(&loss.name, tracked.known_files().readable))?;
         let is_lost = match now {
             Some(now) => newcomer.has_collapsed(now, is_size_known),
             None => census.proves_absence(&loss.name, &newcomer.item, tracked.key()),

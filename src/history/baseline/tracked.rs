@@ -182,9 +182,10 @@ impl Tracked {
     }
 
     /// Returns the data that is in the place of a lost item, once it would be expected as an item of its own.
-    pub(super) fn newcomer(&self) -> Option<Self> {
+    pub(super) fn newcomer(&self, may_be_scrambled: bool) -> Option<Self> {
         let is_watched = self.cause() != Some(LossCause::Scrambled) && !self.is_often_refilled();
-        let absence = self.absence.as_ref().filter(|absence| is_watched && absence.backups >= MIN_STREAK)?;
+        let is_expected = |absence: &Absence| may_be_scrambled || absence.backups >= MIN_STREAK;
+        let absence = self.absence.as_deref().filter(|absence| is_watched && is_expected(absence))?;
         let item = absence.left.filter(|left| left.amount() >= MIN_FILES && left.bytes > 0)?;
         Some(Self { item, ..Self::default() })
     }

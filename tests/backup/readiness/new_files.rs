@@ -142,6 +142,43 @@ fn a_renamed_directory_stays_watched() {
 }
 
 #[test]
+fn a_young_directory_stays_if_it_and_its_files_get_other_names() {
+    for (method, level) in [(WITH_LISTINGS, "full"), (WITH_LISTINGS, "incremental"), (WITHOUT_LISTINGS, "incremental")]
+    {
+        for old_files in [0, 30] {
+            let mut job = Job::new(method);
+            if old_files > 0 {
+                job.night(&format!("texts site/scans {old_files} old"), "full", READY);
+            }
+            job.night("true", "full", READY);
+            job.night("rm -rf site/scans", "full", READY);
+            let last = job.night("texts site/scans 12 new", level, READY);
+            job.site.prepare("mv site/scans site/x7f3");
+            job.encrypt("site/x7f3");
+
+            for _ in 0..2 {
+                job.night("true", "full", READY);
+            }
+            assert!(job.site.archives().contains(&last), "{level} after {old_files} files: {method}");
+            assert_eq!(job.readable_copies("site/scans"), old_files + 12, "{level}: {method}");
+        }
+    }
+}
+
+#[test]
+fn a_young_directory_may_go_while_encrypted_files_arrive_elsewhere() {
+    for method in METHODS {
+        let mut job = Job::new(method);
+        job.night("true", "full", READY);
+        job.night("texts site/scans 12", "incremental", READY);
+        job.site.prepare("rm -r site/scans; mkdir site/contracts/signed");
+        job.add_encrypted_files("site/contracts/signed/", 12);
+        let newest = job.night("true", "full", READY);
+        assert_eq!(job.site.archives(), [newest], "{method}");
+    }
+}
+
+#[test]
 fn an_increment_can_accept_the_loss() {
     for method in METHODS {
         let mut job = Job::new(method);
