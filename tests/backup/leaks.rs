@@ -62,6 +62,27 @@ fn a_password_appears_in_no_output() {
     }
 }
 
+#[test]
+fn a_traced_value_stays_hidden_whatever_its_prompt_and_its_lines() {
+    let key = r"-----BEGIN KEY-----\n+Tr0ub4dor=\nTr0ub4dor\n-----END KEY-----";
+    for script in [
+        "/bin/echo Tr0ub4dor > /dev/null",
+        "PS4='[job] '; echo Tr0ub4dor > /dev/null",
+        "PS4='+dump.sh:'; echo Tr0ub4dor > /dev/null",
+        r#"login=$(cat login); printf '%s\n' "$login" > /dev/null"#,
+        r#"pem=$(cat key); echo "$pem" > /dev/null"#,
+    ] {
+        let shell = Shell::new(&format!(r"mkdir b; printf 'me\nTr0ub4dor\n' > login; printf -- '{key}' > key"));
+        shell.write("dump.sh", format!("{script}; echo no route >&2; exit 1").as_bytes());
+        for program in ["sh", "bash"] {
+            let backup = format!("veritar backup command --name shop --to b --unencrypted -v -- {program} -x dump.sh");
+            let (_, out, log) = shell.run(&format!("{backup}; cat b/*.json"));
+            assert!(!out.contains("Tr0ub4dor") && !log.contains("Tr0ub4dor"), "{out}{log}");
+            assert!(out.contains("no route"), "{out}");
+        }
+    }
+}
+
 /// Returns each way in which two processes can write these pieces to one pipe.
 fn interleavings(left: &[&str], right: &[&str]) -> Vec<String> {
     let (Some((own, left_rest)), Some((other, right_rest))) = (left.split_first(), right.split_first()) else {

@@ -19,7 +19,7 @@ use zeroize::Zeroizing;
 use super::child::pipe_has_writer;
 use super::command::REDACTED;
 use super::discard::discard_rest;
-use super::passwords::{MixedTraces, mask_output};
+use super::passwords::{LongValues, MixedTraces, mask_output};
 use super::redact::Redactor;
 
 /// The number of bytes from the end of stderr that are kept.
@@ -59,6 +59,7 @@ impl StderrReader {
         let splitter = LineSplitter {
             redactor,
             traces: MixedTraces::default(),
+            values: LongValues::default(),
             line: Zeroizing::new(Vec::with_capacity(4 * MAX_LINE_BYTES)),
             tail: Tail::default(),
             lines: sender,
@@ -119,6 +120,7 @@ impl Tail {
 struct LineSplitter {
     redactor: Redactor,
     traces: MixedTraces,
+    values: LongValues,
     /// The unfinished line, which may still contain secrets.
     line: Zeroizing<Vec<u8>>,
     tail: Tail,
@@ -197,7 +199,8 @@ impl LineSplitter {
         let mut passwords = Vec::new();
         let masked = Zeroizing::new(mask_output(&Zeroizing::new(self.redactor.redact(&self.line)), &mut passwords));
         self.redactor.add_guessed(&passwords);
-        let line = if self.traces.is_mixed(&self.line, terminator == b"\n") {
+        let is_part_of_value = self.values.is_continued_in(&self.line);
+        let line = if self.traces.is_mixed(&self.line, terminator == b"\n") || is_part_of_value {
             REDACTED.as_bytes().to_vec()
         } else if passwords.is_empty() {
             masked.to_vec()

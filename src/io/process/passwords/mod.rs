@@ -3,6 +3,7 @@
 //! Only the password itself is masked. The rest of the line tells two jobs apart, and shows whether tar makes
 //! increments. A reference such as `$PASSWORD` is no secret, and is kept too.
 
+mod long_values;
 mod mixed_traces;
 mod options;
 mod output;
@@ -12,12 +13,13 @@ use std::ffi::OsStr;
 use std::ops::Range;
 use std::os::unix::ffi::OsStrExt as _;
 
-use veritar_core::{Secret, base_name_str};
+use veritar_core::{Secret, base_name, base_name_str};
 
 use super::command::{REDACTED, quoted};
 use super::words::{Word, ends_word, simple_commands};
 use options::Program;
 
+pub(super) use long_values::LongValues;
 pub(super) use mixed_traces::MixedTraces;
 pub(super) use output::in_variable;
 pub use output::mask_output;
@@ -106,7 +108,7 @@ fn search_script(script: &[u8], depth: usize, passwords: &mut Vec<Secret>) -> Ve
 /// Finds the password in a pipeline such as `echo PASSWORD | sudo -S tar`.
 fn piped_password<'w>(script: &[u8], writer: &'w [Word], reader: &[Word]) -> Option<&'w Word> {
     let [program, .., printed] = writer else { return None };
-    let is_printed = program.bytes == b"echo" || program.bytes == b"printf";
+    let is_printed = matches!(base_name(&program.bytes), b"echo" | b"printf");
     let is_piped = script[printed.span.end..].trim_ascii_start().starts_with(b"|");
     let reader: Vec<String> = reader.iter().map(|word| as_ascii(&word.bytes)).collect();
     (is_printed && is_piped && options::reads_password(&reader) && !printed.is_expanded_at(0)).then_some(printed)

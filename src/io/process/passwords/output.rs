@@ -12,7 +12,13 @@ use super::{as_ascii, replaced, search_command, search_script, values};
 pub fn mask_output(line: &[u8], passwords: &mut Vec<Secret>) -> Vec<u8> {
     let is_trace = line.starts_with(b"+");
     // Most lines are names of files, and there can be millions of them.
-    if !is_trace && memchr::memchr2(b'=', b':', line).is_none() && memchr::memmem::find(line, b" -").is_none() {
+    if !is_trace && memchr::memchr3(b'=', b':', b' ', line).is_none() {
+        return line.to_vec();
+    }
+    // The trace does not show where the output of `echo` goes.
+    let printed = printed_value(line);
+    let has_option = || memchr::memmem::find(line, b" -").is_some();
+    if !is_trace && printed.is_none() && memchr::memchr2(b'=', b':', line).is_none() && !has_option() {
         return line.to_vec();
     }
 
@@ -38,6 +44,7 @@ pub fn mask_output(line: &[u8], passwords: &mut Vec<Secret>) -> Vec<u8> {
     if is_trace {
         places.extend(unquoted_values(command, &plain_words, &places, passwords));
     }
+    places.extend(printed.map(|start| start - prompt_bytes..command.len()));
 
     let masks = places.into_iter().map(|place| (place, REDACTED.to_owned())).collect();
     [prompt, &replaced(command, masks)].concat()
@@ -52,22 +59,39 @@ fn unquoted_values(
     passwords: &mut Vec<Secret>,
 ) -> Option<Range<usize>> {
     let first = words.first()?;
-    // The trace does not show where the output of `echo` goes, or what a variable is used for.
-    let start = if first.bytes == b"echo" || first.bytes == b"printf" {
-        words.get(1)?.span.start
-    } else if let Some(start) = places.iter().map(|place| place.start).min() {
+    let start = if let Some(start) = places.iter().map(|place| place.start).min() {
         // dash does not show where a password with spaces ends.
         passwords.push(Secret::new(command[start..].to_vec()));
         start
     } else if let Some(start) = memchr::memmem::find(command, REDACTED.as_bytes()) {
         start
     } else {
-        let name = first.bytes.iter().take_while(|byte| byte.is_ascii_alphanumeric() || **byte == b'_').count();
-        let is_assignment = name > 0 && first.bytes.get(name) == Some(&b'=');
-        let is_alone = words.len() == 1 || command.ends_with(b"'");
-        (is_assignment && is_alone).then_some(first.span.start + name + 1)?
+        // The trace does not show what a variable is used for.
+        let value = first.span.start + assigned_value(&first.bytes)?;
+        (words.len() == 1 || command.ends_with(b"'")).then_some(value)?
     };
     (start < command.len()).then_some(start..command.len())
+}
+
+/// Returns where the value begins, if `command` begins with an assignment.
+pub(super) fn assigned_value(command: &[u8]) -> Option<usize> {
+    let name = command.iter().take_while(|byte| byte.is_ascii_alphanumeric() || **byte == b'_').count();
+    (name > 0 && command.get(name) == Some(&b'=')).then_some(name + 1)
+}
+
+/// Returns where the arguments begin, if `line` may be a trace of `echo` or `printf`. `PS4` can put any text before it.
+pub(super) fn printed_value(line: &[u8]) -> Option<usize> {
+    let has_usual_prompt = line.starts_with(b"+");
+    let arguments_of = |program: &[u8]| {
+        let is_command = |start: &usize| match line[..*start].last() {
+            Some(before) if has_usual_prompt => !before.is_ascii_alphanumeric() && !b"-_.'\"".contains(before),
+            // A message of tar has a colon after the name of a file.
+            Some(b' ') => memchr::memmem::find(&line[*start..], b": ").is_none(),
+            _ => false,
+        };
+        memchr::memmem::find_iter(line, program).find(is_command).map(|start| start + program.len())
+    };
+    [&b"echo "[..], b"printf "].into_iter().filter_map(arguments_of).min().filter(|start| *start < line.len())
 }
 
 fn has_mask(text: &[u8], place: &Range<usize>) -> bool {
