@@ -422,7 +422,7 @@ impl Series {
             Some(_) => (Overall::Pass, None),
             None => check_series(runs, last_good, &readiness.objections),
         };
-        let last_good = last_good.map(|run| run.run.clone());
+        let last_good = last_good.map(|run| run.without_accepted_losses(context.choices));
 
         Self {
             folder: context.directory.to_owned(),

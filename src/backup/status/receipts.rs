@@ -7,7 +7,7 @@ use std::collections::BTreeMap;
 
 use veritar_core::{escaped_message, escaped_path, escaped_short};
 use veritar_history::document::{Overall, Receipt, SeriesDecisions, SeriesId};
-use veritar_history::{SeriesPosition, judgement};
+use veritar_history::{ItemChoices, SeriesPosition, judgement};
 
 use super::Run;
 use crate::publish::{ArchiveState, FoundReceipt, PublishError, Survey, Target, survey};
@@ -28,6 +28,20 @@ pub(super) struct FoundRun {
     /// The facts that say where the backup comes from, such as its host and cluster.
     pub(super) facts: BTreeMap<String, String>,
     pub(super) receipt: Receipt,
+}
+
+impl FoundRun {
+    /// Returns the run without its warnings about the losses that the user has accepted since.
+    pub(super) fn without_accepted_losses(&self, choices: &ItemChoices) -> Run {
+        let mut run = self.run.clone();
+        if let Some(baseline) = &self.receipt.baseline {
+            for loss in baseline.reported().filter(|loss| baseline.is_covered(loss, choices)) {
+                let accepted = escaped_message(&loss.warning(&self.receipt.family));
+                run.new_warnings.retain(|warning| *warning != accepted);
+            }
+        }
+        run
+    }
 }
 
 #[derive(Clone, Copy, PartialEq, Eq)]

@@ -93,7 +93,10 @@ impl Baseline {
 
     /// Whether an acceptance covers one of the losses of this baseline.
     pub fn covers(&self, accepted: &AcceptedLoss, loss: &Loss) -> bool {
-        self.applies_to(accepted, &loss.name) && accepted.covers_period(loss.last.time, loss.began())
+        // An audit reveals the name of a loss for which `backup` and `status` have printed the sealed one.
+        let has_sealed_name = || self.salts().any(|salt| self.applies_to(accepted, &sealed(&loss.name, salt)));
+        (self.applies_to(accepted, &loss.name) || (!loss.is_sealed && has_sealed_name()))
+            && accepted.covers_period(loss.last.time, loss.began())
     }
 
     /// Whether any of the accepted `choices` covers one of the losses of this baseline.
