@@ -43,7 +43,7 @@ pub(super) struct Arrivals {
     known: u64,
     /// The files in the increments that look encrypted.
     #[serde(skip_serializing_if = "is_zero")]
-    scrambled: u64,
+    pub(super) scrambled: u64,
     /// Some hashes of the names that were counted.
     name_hashes: BTreeSet<u16>,
     /// The last backup that has added files before many were scrambled.
@@ -101,7 +101,7 @@ impl Arrivals {
         self.item.readable_files() == self.known && self.scrambled == 0
     }
 
-    fn readable(&self) -> u64 {
+    pub(super) fn readable(&self) -> u64 {
         // The estimate is too high if files come and go, so it must not let the usual encrypted files raise an alarm.
         self.item.readable_files().saturating_sub(self.item.scrambled).max(self.known)
     }
@@ -135,7 +135,7 @@ impl Baseline {
     }
 
     /// Ends the arrivals. Those that may be scrambled in `census` become items, whose loss the comparison then finds.
-    pub(super) fn track_scrambled_arrivals(&mut self, census: &Census, siblings: &ScrambledSiblings<'_>) {
+    pub(super) fn track_scrambled_arrivals(&mut self, census: &Census, siblings: &ScrambledSiblings) {
         let arrivals = std::mem::take(&mut self.arrivals);
         if arrivals.is_empty() {
             return;
@@ -145,10 +145,14 @@ impl Baseline {
             watched.map(|(name, item)| (self.stored_name(name).into_owned(), (ItemKey::of(name), item))).collect();
         // A directory that is gone may have been renamed, which the names of its files then show.
         let mut gone_by_hash = BTreeMap::new();
-        for (name, gone) in arrivals.iter().filter(|(name, _)| !present.contains_key(*name)) {
+        for (_, gone) in arrivals.iter().filter(|(name, _)| !present.contains_key(*name)) {
             gone_by_hash.extend(gone.item.names.hashes().map(|hash| (hash, gone)));
-            if siblings.may_have_replaced(name, gone.readable()) {
-                self.track_replaced(name, gone);
+        }
+        for (name, earlier) in &arrivals {
+            let now = present.get(name).map(|(_, now)| *now);
+            let is_scrambled = present.get(name).is_some_and(|(key, now)| earlier.scrambled_in(now, *key).is_some());
+            if !is_scrambled && siblings.may_have_replaced(name, earlier.readable(), now) {
+                self.track_replaced(name, earlier);
             }
         }
 

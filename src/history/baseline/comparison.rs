@@ -311,7 +311,7 @@ impl Baseline {
         let previous = std::mem::replace(&mut self.latest, backup);
         self.forget_recounted(&stored);
         self.keep_remainders(&previous, choices);
-        let siblings = ScrambledSiblings::new(&self.items, &stored);
+        let siblings = ScrambledSiblings::new(self, &stored);
         self.track_scrambled_arrivals(census, &siblings);
         self.find_superseded(&stored, &siblings, &previous, choices);
 
@@ -394,7 +394,7 @@ impl Baseline {
     fn find_absences(
         &mut self,
         census: &Census,
-        siblings: &ScrambledSiblings<'_>,
+        siblings: &ScrambledSiblings,
         previous: &Sighting,
         choices: &ItemChoices,
     ) -> Vec<(String, Tracked)> {
@@ -407,7 +407,8 @@ impl Baseline {
         let (mut changed, mut accepted_databases, mut renamed) = (Vec::new(), Vec::new(), Vec::new());
         for (name, tracked) in &self.items {
             let now = census.items.get(name).filter(|now| tracked.is_comparable_with(now));
-            if now.is_some_and(|now| !tracked.has_collapsed(now, !census.is_incremental)) {
+            let is_replaced = siblings.may_have_replaced(name, tracked.readable, now);
+            if !is_replaced && now.is_some_and(|now| !tracked.has_collapsed(now, !census.is_incremental)) {
                 continue;
             }
             let is_absent = now.is_some() || census.proves_absence(name, &tracked.item, tracked.key());
@@ -418,6 +419,8 @@ impl Baseline {
             let is_scrambled = cause == Some(LossCause::Scrambled);
             let may_have_moved = is_new_absence && !is_scrambled && (!is_named || name.is_empty());
             let moved = if may_have_moved { moves.get_or_insert_with(new_moves).find(name, tracked) } else { None };
+            // The parent counts the ciphertext, and has never counted what only increments without listings had.
+            let moved = moved.filter(|_| !is_replaced || moves.as_ref().is_none_or(|moves| !moves.has_moved_up(name)));
             let is_accepted = self.is_accepted(name, tracked, previous, choices)
                 || now.is_some_and(|now| self.is_thinned_by_accepted(name, &tracked.item, now, previous, choices));
             if is_accepted && tracked.item.kind == ItemKind::Database {
@@ -446,8 +449,7 @@ impl Baseline {
                     || is_named
                     || self.is_named_in(name, &choices.watched);
                 let backups = if tracked.item.object.is_some() { self.backups_with_objects } else { self.backups };
-                let may_be_scrambled = is_scrambled || siblings.may_have_replaced(name, tracked.readable);
-                let is_loss = may_be_scrambled || tracked.is_expected(backups, is_watched);
+                let is_loss = is_scrambled || is_replaced || tracked.is_expected(backups, is_watched);
                 let was_empty = tracked.absence.as_ref().is_some_and(|absence| absence.left.is_none());
                 let known_files = tracked.known_files();
                 let new_absence =

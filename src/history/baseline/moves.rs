@@ -135,6 +135,11 @@ impl<'a> Moves<'a> {
         self.moved.get(name).copied()
     }
 
+    /// Whether [`Self::find`] has found the files of a directory in one of its parents.
+    pub(super) fn has_moved_up(&self, name: &str) -> bool {
+        self.new_name(name).is_some_and(|place| is_inside(name, place))
+    }
+
     /// Whether a key is in the new place of a directory around it.
     fn has_key_moved(&self, name: &str, old: &Item) -> bool {
         let is_same_key = |(other, item): (&String, &Item)| {

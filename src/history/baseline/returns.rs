@@ -34,7 +34,7 @@ impl Baseline {
     pub(super) fn find_superseded(
         &mut self,
         census: &Census,
-        siblings: &ScrambledSiblings<'_>,
+        siblings: &ScrambledSiblings,
         previous: &Sighting,
         choices: &ItemChoices,
     ) {
@@ -72,7 +72,7 @@ impl Baseline {
         &self,
         loss: &Loss,
         census: &Census,
-        siblings: &ScrambledSiblings<'_>,
+        siblings: &ScrambledSiblings,
         previous: &Sighting,
     ) -> Option<SupersededLoss> {
         let tracked = self.items.get(&loss.name).filter(|tracked| tracked.last.as_ref() == Some(&loss.last))?;
@@ -97,7 +97,7 @@ impl Baseline {
             ));
         }
 
-        let newcomer = tracked.newcomer(siblings.may_have_replaced(&loss.name, tracked.known_files().readable))?;
+        let newcomer = tracked.newcomer(siblings.may_have_replaced(&loss.name, tracked.known_files().readable, now))?;
         let is_lost = match now {
             Some(now) => newcomer.has_collapsed(now, is_size_known),
             None => census.proves_absence(&loss.name, &newcomer.item, tracked.key()),

@@ -166,6 +166,46 @@ fn a_young_directory_stays_if_it_and_its_files_get_other_names() {
 }
 
 #[test]
+fn a_young_directory_stays_if_its_name_returns_or_the_ciphertext_is_deleted() {
+    for method in METHODS {
+        for (encrypted, afterwards) in [
+            ("site/x7f3", "texts site/scans 3 note"),
+            ("site/x7f3", "rm -r site/x7f3"),
+            ("site/scans", "rm -r site/scans"),
+        ] {
+            let mut job = Job::new(method);
+            job.night("true", "full", READY);
+            let last = job.night("texts site/scans 20", "incremental", READY);
+            job.site.prepare(&format!("mv site/scans moving; mv moving {encrypted}"));
+            job.encrypt(encrypted);
+
+            // In place, listings show the ransomware at once.
+            let code = if method == WITH_LISTINGS && encrypted == "site/scans" { NOT_READY } else { READY };
+            job.night("true", "incremental", code);
+            job.night(afterwards, "full", code);
+            job.night("true", "full", code);
+            assert!(job.site.archives().contains(&last), "{afterwards}: {method}");
+            assert!(job.readable_copies("site/scans") >= 20, "{afterwards}: {method}");
+        }
+    }
+}
+
+#[test]
+fn the_acceptance_that_status_prints_for_an_encrypted_archive_works_in_each_command() {
+    let site = Site::new("texts site/contracts 200; texts site/scans 12; echo 'a long and secret phrase' > key");
+    let backup = "veritar backup files site --name job --to b --passphrase-file key";
+    site.prepare(&format!("{backup}; rm -r site/scans; {backup}"));
+    let status = site.expect("veritar status b", READY);
+    let option = status.split('`').find(|part| part.starts_with("--accept-loss")).unwrap();
+
+    for command in ["veritar status b", "veritar audit b --passphrase-file key"] {
+        assert!(site.expect(command, READY).contains("loss/directory"));
+        let report = site.expect(&format!("{command} {option}"), READY);
+        assert!(!report.contains("loss/directory"), "{report}");
+    }
+}
+
+#[test]
 fn a_young_directory_may_go_while_encrypted_files_arrive_elsewhere() {
     for method in METHODS {
         let mut job = Job::new(method);
