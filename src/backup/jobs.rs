@@ -128,7 +128,9 @@ impl JoinedSeries {
             let has_wider_job = jobs.last_backups().iter().any(is_separate);
             let acceptance = self.acceptance.as_ref().filter(|accepted| accepted.covers_scope(next));
             baseline.forget_absent_since(narrowed_at, |loss| {
-                has_wider_job || acceptance.is_some_and(|accepted| accepted.covers_omission(loss))
+                // The wider job may end, so it cannot take over a loss of what this job still backs up.
+                let is_left_to_wider_job = has_wider_job && !loss.is_in_scope;
+                is_left_to_wider_job || acceptance.is_some_and(|accepted| accepted.covers_omission(loss))
             });
         }
         baseline

@@ -107,3 +107,18 @@ fn a_backup_that_has_left_a_loss_to_another_job_does_not_replace_the_last_copy()
         nightly silenced, weekly, weekly silenced, weekly, weekly, weekly prunes",
     );
 }
+
+/// A disk fails in the night of the first narrower backup. The wider job runs once more, and then changes its scope.
+#[test]
+fn a_narrower_job_remembers_the_loss_of_a_path_that_it_names() {
+    play(
+        [
+            Retention { last: 3, daily: 2, yearly: 3, ..Retention::default() },
+            Retention { last: 3, within_days: 2, ..Retention::default() },
+        ],
+        "weekly, disk vault.kdbx, nightly toggles keys, weekly, disk mnt/cache/appdata, nightly, add a,
+        nightly toggles keys, nightly, nightly, accept series, weekly, nightly, accept series, weekly toggles media,
+        nightly, nightly, nightly toggles media, remove dump, nightly prunes, weekly, nightly prunes, weekly,
+        nightly silenced, nightly, weekly, weekly, nightly",
+    );
+}
