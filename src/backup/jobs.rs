@@ -8,8 +8,8 @@ use std::path::Path;
 
 use jiff::Timestamp;
 use veritar_core::{PrintedCommand, escaped_short};
-use veritar_history::Baseline;
-use veritar_history::document::{DatabaseIdentity, Jobs, PathPresence, Receipt, RunFinding, Standing};
+use veritar_history::document::{DatabaseIdentity, Jobs, PathPresence, Receipt, RunFinding, Scope, Standing};
+use veritar_history::{Baseline, Loss};
 
 use crate::naming::command_series;
 use crate::publish::{Retention, StoredReceipts};
@@ -125,14 +125,25 @@ impl JoinedSeries {
 
         if let Some(narrowed_at) = next.narrowed_at() {
             let is_separate = |last: &&Receipt| next.follows(last) && jobs.standing(last, next) == Standing::Separate;
-            let has_wider_job = jobs.last_backups().iter().any(is_separate);
+            let wider = jobs.last_backups().iter().copied().find(is_separate);
             let acceptance = self.acceptance.as_ref().filter(|accepted| accepted.covers_scope(next));
             baseline.forget_absent_since(narrowed_at, |loss| {
-                // The wider job may end, so it cannot take over a loss of what this job still backs up.
-                let is_left_to_wider_job = has_wider_job && !loss.is_in_scope;
-                is_left_to_wider_job || acceptance.is_some_and(|accepted| accepted.covers_omission(loss))
+                wider.is_some_and(|wider| is_left_to_wider_job(loss, next, wider))
+                    || acceptance.is_some_and(|accepted| accepted.covers_omission(loss))
             });
         }
         baseline
     }
+}
+
+/// Whether the job of `narrower` may forget a `loss` that began with its first backup, now that the job of `wider` has
+/// run again. That job may end, so it cannot take over a loss of what the narrower one still backs up.
+fn is_left_to_wider_job(loss: &Loss, narrower: &Receipt, wider: &Receipt) -> bool {
+    // A glob cannot be matched with a hashed name. It explains the absence if the wider job has lost nothing since.
+    let may_match_glob =
+        loss.is_sealed && !loss.is_named && narrower.scope.as_ref().is_some_and(Scope::excludes_by_glob);
+    let misses_nothing = |baseline: &Baseline| {
+        baseline.latest().time >= loss.began() && baseline.losses.iter().all(|other| other.last != loss.last)
+    };
+    !loss.is_in_scope || (may_match_glob && wider.baseline.as_ref().is_some_and(misses_nothing))
 }

@@ -55,6 +55,43 @@ fn receipt(shell: &Shell, pipeline: &str, options: &str) -> String {
     ))
 }
 
+/// Two jobs of one encrypted series. `copies NAME` counts the archives in which GNU tar finds that file.
+const TWO_JOBS: &str = r#"
+    wide() {
+        veritar backup files site --name site --to b --compress none --recipient certificate --keep-last 1 "$@" 2>&1
+    }
+    narrow() { wide --exclude '*.d'; }
+    copies() { for archive in b/*.gpg; do gpg --quiet --decrypt $archive | tar -t; done | grep -c $1; }
+    export GNUPGHOME=$PWD/gnupg
+"#;
+
+fn site_with_two_jobs() -> Option<Shell> {
+    let shell = site().filter(|_| program("gpg"))?;
+    shell.ok(&format!(
+        "{TWO_JOBS}
+         mkdir -m 700 b gnupg site/base site/thumbs.d
+         for n in $(seq 19); do seq $n 3000 > site/base/page$n; seq $n 300 > site/thumbs.d/thumb$n; done
+         wide; wide"
+    ));
+    Some(shell)
+}
+
+#[test]
+fn a_directory_that_a_glob_excludes_is_no_loss_once_the_wider_job_has_returned() {
+    let Some(shell) = site_with_two_jobs() else { return };
+    let output = shell.ok(&format!("{TWO_JOBS} {{ narrow; wide; }} > /dev/null; narrow; narrow"));
+    assert!(!output.contains("loss/"), "{output}");
+}
+
+#[test]
+fn a_glob_does_not_explain_a_loss_that_the_wider_job_has_too() {
+    let Some(shell) = site_with_two_jobs() else { return };
+    let output = shell.ok(&format!("{TWO_JOBS} rm -r site/{DIRECTORY}; {{ narrow; wide; }} > /dev/null; narrow"));
+    assert!(output.contains("loss/directory"), "{output}");
+    let copies = shell.ok(&format!("{TWO_JOBS} gpg --import key; copies {DIRECTORY}/file1; gpgconf --kill all"));
+    assert_eq!(copies.trim(), "1");
+}
+
 #[test]
 fn no_encryption_leaves_a_name_in_the_receipt() {
     let Some(shell) = site() else { return };

@@ -68,6 +68,11 @@ impl Scope {
         excludes_no_more && self.left_out_paths(other).is_empty()
     }
 
+    /// Whether an exclusion has a wildcard. Such a pattern cannot be matched with the hashed names of a baseline.
+    pub fn excludes_by_glob(&self) -> bool {
+        self.exclusions.iter().any(|pattern| pattern.contains(['*', '?', '[']))
+    }
+
     /// Whether both scopes leave out the same, whatever their paths.
     pub(super) fn has_same_options(&self, other: &Self) -> bool {
         self.exclusions == other.exclusions && self.one_file_system == other.one_file_system
