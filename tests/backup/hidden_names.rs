@@ -58,7 +58,7 @@ fn receipt(shell: &Shell, pipeline: &str, options: &str) -> String {
 /// Two jobs of one encrypted series. `copies NAME` counts the archives in which GNU tar finds that file.
 const TWO_JOBS: &str = r#"
     wide() {
-        veritar backup files site --name site --to b --compress none --recipient certificate --keep-last 1 "$@" 2>&1
+        veritar backup files site --name site --to b --compress none --recipient certificate --keep-last 2 "$@" 2>&1
     }
     narrow() { wide --exclude '*.d'; }
     copies() { for archive in b/*.gpg; do gpg --quiet --decrypt $archive | tar -t; done | grep -c $1; }
@@ -88,7 +88,8 @@ fn a_glob_does_not_explain_a_loss_that_the_wider_job_has_too() {
     let Some(shell) = site_with_two_jobs() else { return };
     let output = shell.ok(&format!("{TWO_JOBS} rm -r site/{DIRECTORY}; {{ narrow; wide; }} > /dev/null; narrow"));
     assert!(output.contains("loss/directory"), "{output}");
-    let copies = shell.ok(&format!("{TWO_JOBS} gpg --import key; copies {DIRECTORY}/file1; gpgconf --kill all"));
+    let copies =
+        shell.ok(&format!("{TWO_JOBS} wide >&2; gpg --import key; copies {DIRECTORY}/file1; gpgconf --kill all"));
     assert_eq!(copies.trim(), "1");
 }
 
