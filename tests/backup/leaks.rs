@@ -83,6 +83,35 @@ fn a_traced_value_stays_hidden_whatever_its_prompt_and_its_lines() {
     }
 }
 
+#[test]
+fn only_the_trace_of_the_failed_command_has_arguments() {
+    let shell = Shell::new(r"printf 'me\nTr0ub4dor\n' > login; echo 'echo connected >&2' > client");
+    let script = r#"
+        read -r _ word < login.line; login=$(cat login)
+        set -x
+        [ -n "$word" ]
+        [ -n "$login" ]
+        sh client shop "$word"
+        test "$word"
+        tar -c "$1""#;
+    shell.write("login.line", b"me Tr0ub4dor\n");
+    shell.write("dump.sh", script.as_bytes());
+    for program in ["sh", "bash"] {
+        for (file, expected_code) in [("client", 0), ("absent", 4)] {
+            let (code, out, log) = shell.run(&format!(
+                "rm -rf b; mkdir b
+                 veritar backup command --name shop --to b --unencrypted --level full -v -- {program} dump.sh {file}"
+            ));
+            let stored = shell.ok("cat b/*.json");
+            assert_eq!(code, expected_code, "{out}{log}");
+            assert_eq!(stored.contains(&format!("+ tar -c {file}")), code != 0, "{stored}");
+            for text in [out, log, stored] {
+                assert!(!text.contains("Tr0ub4dor"), "{program}, {file}: {text}");
+            }
+        }
+    }
+}
+
 /// Returns each way in which two processes can write these pieces to one pipe.
 fn interleavings(left: &[&str], right: &[&str]) -> Vec<String> {
     let (Some((own, left_rest)), Some((other, right_rest))) = (left.split_first(), right.split_first()) else {
@@ -104,7 +133,7 @@ fn a_password_stays_hidden_however_the_traces_of_a_pipeline_mix() {
     let (_, out, log) =
         shell.run("veritar backup command --name shop --to b --unencrypted -v --format json -- sh dump.sh");
     assert!(!out.contains("Tr0ub4dor") && !log.contains("Tr0ub4dor"), "{out}{log}");
-    for harmless in ["\"+ expr 1 + 2\"", "\"no route\""] {
+    for harmless in ["\"+ expr ", "\"no route\""] {
         assert_eq!(out.matches(harmless).count(), mixtures.len(), "{out}");
     }
 }

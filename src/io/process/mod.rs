@@ -143,7 +143,7 @@ pub fn run_command(
     if spares_background {
         process.discard_output();
     }
-    let stderr_tail = stderr.map(|stderr| stderr.finish(progress)).unwrap_or_default();
+    let stderr_tail = stderr.map(|stderr| stderr.finish(cause.is_some(), progress)).unwrap_or_default();
     let pid = process.pid();
     let duration = clock.elapsed();
     debug!("process {pid} has ended after {duration:.1?} and {stdout_bytes} bytes of output: {exit}");

@@ -4,6 +4,7 @@
 
 use std::collections::VecDeque;
 use std::io::Read as _;
+use std::ops::Range;
 use std::os::fd::{AsFd as _, OwnedFd};
 use std::process::ChildStderr;
 use std::sync::Arc;
@@ -19,7 +20,7 @@ use zeroize::Zeroizing;
 use super::child::pipe_has_writer;
 use super::command::REDACTED;
 use super::discard::discard_rest;
-use super::passwords::{LongValues, MixedTraces, mask_output};
+use super::passwords::{LongValues, MixedTraces, mask_output, without_arguments};
 use super::redact::Redactor;
 
 /// The number of bytes from the end of stderr that are kept.
@@ -37,7 +38,7 @@ const MAX_BYTES_AFTER_EXIT: usize = 2 << 20;
 
 /// The handle to the thread that reads stderr.
 pub(super) struct StderrReader {
-    thread: JoinHandle<Tail>,
+    thread: JoinHandle<(Tail, Redactor)>,
     /// The write end of a pipe. Closing it asks the thread to finish.
     quit: OwnedFd,
     /// A second descriptor of the pipe that the thread reads.
@@ -92,27 +93,70 @@ impl StderrReader {
     }
 
     /// Reads what is in the pipe by now, and returns the tail of all output. Later output is discarded.
-    pub(super) fn finish(self, progress: &mut dyn FnMut(&str)) -> Vec<u8> {
+    ///
+    /// If the program `has_failed`, the last traced command that has written a message keeps its arguments.
+    pub(super) fn finish(self, has_failed: bool, progress: &mut dyn FnMut(&str)) -> Vec<u8> {
         drop(self.quit);
-        let tail = self.thread.join().unwrap_or_default();
+        let (tail, redactor) = self.thread.join().unwrap_or_default();
         discard_rest(self.pipe);
         for line in self.lines.try_iter() {
             progress(&line);
         }
-        tail.0.into()
+        // A trace shows the output of `$(…)` before the assignment that reveals it as a password.
+        let mut redacted = redactor.redact(&tail.into_bytes(has_failed));
+        redacted.split_off(redacted.len().saturating_sub(MAX_STDERR_BYTES))
     }
+}
+
+/// A trace whose arguments are hidden in the [`Tail`].
+struct Trace {
+    /// The position of its short form in the whole output.
+    place: Range<usize>,
+    /// The line with its arguments, apart from those that are recognised as passwords.
+    line: Zeroizing<Vec<u8>>,
 }
 
 /// The last [`MAX_STDERR_BYTES`] of the output.
 #[derive(Default)]
-struct Tail(VecDeque<u8>);
+struct Tail {
+    bytes: VecDeque<u8>,
+    /// The length of the whole output.
+    length: usize,
+    /// The latest line, if it is a trace.
+    latest_trace: Option<Trace>,
+    /// The last trace that a message has directly followed.
+    trace_with_message: Option<Trace>,
+}
 
 impl Tail {
     fn push(&mut self, bytes: &[u8]) {
-        let bytes = bytes.get(bytes.len().saturating_sub(MAX_STDERR_BYTES)..).unwrap_or_default();
-        let excess = (self.0.len() + bytes.len()).saturating_sub(MAX_STDERR_BYTES);
-        self.0.drain(..excess.min(self.0.len()));
-        self.0.extend(bytes);
+        self.length += bytes.len();
+        self.bytes.extend(bytes);
+        self.bytes.drain(..self.bytes.len().saturating_sub(MAX_STDERR_BYTES));
+    }
+
+    fn push_trace(&mut self, short_form: &[u8], line: Zeroizing<Vec<u8>>) {
+        self.latest_trace = Some(Trace { place: self.length..self.length + short_form.len(), line });
+        self.push(short_form);
+    }
+
+    /// Adds a line that is no trace. One that is hidden as a whole may be the rest of a trace, and is no message.
+    fn push_other_line(&mut self, line: &[u8]) {
+        if let Some(trace) = self.latest_trace.take().filter(|_| line != REDACTED.as_bytes()) {
+            self.trace_with_message = Some(trace);
+        }
+        self.push(line);
+    }
+
+    fn into_bytes(self, has_failed: bool) -> Zeroizing<Vec<u8>> {
+        let dropped = self.length - self.bytes.len();
+        let bytes = Zeroizing::new(Vec::from(self.bytes));
+        match self.trace_with_message.filter(|trace| has_failed && trace.place.start >= dropped) {
+            Some(Trace { place, line }) => {
+                Zeroizing::new([&bytes[..place.start - dropped], &line[..], &bytes[place.end - dropped..]].concat())
+            }
+            None => bytes,
+        }
     }
 }
 
@@ -129,7 +173,7 @@ struct LineSplitter {
 
 impl LineSplitter {
     /// Reads until stderr ends. Once `quit` is closed, it only reads what is available without waiting.
-    fn read_all(mut self, mut stderr: ChildStderr, quit: &OwnedFd, note_activity: &dyn Fn()) -> Tail {
+    fn read_all(mut self, mut stderr: ChildStderr, quit: &OwnedFd, note_activity: &dyn Fn()) -> (Tail, Redactor) {
         let mut buffer = Zeroizing::new(vec![0; MAX_LINE_BYTES]);
         let mut is_quitting = false;
         let mut bytes_after_exit = 0;
@@ -163,12 +207,7 @@ impl LineSplitter {
             is_quitting |= is_quit_closed;
         }
         self.end_line(b"");
-
-        // A trace shows the output of `$(…)` before the assignment that reveals it as a password.
-        let lines = Zeroizing::new(Vec::from(self.tail.0));
-        let mut tail = Tail::default();
-        tail.push(&self.redactor.redact(&lines));
-        tail
+        (self.tail, self.redactor)
     }
 
     fn push(&mut self, mut bytes: &[u8]) {
@@ -211,10 +250,14 @@ impl LineSplitter {
         self.line.fill(0);
         self.line.clear();
         if !line.is_empty() {
+            let short_trace = without_arguments(&line);
             // A full queue drops the line.
-            let _ = self.lines.try_send(escaped_short(&line));
+            let _ = self.lines.try_send(escaped_short(short_trace.as_ref().unwrap_or(&line)));
+            match short_trace {
+                Some(short_trace) => self.tail.push_trace(&short_trace, Zeroizing::new(line)),
+                None => self.tail.push_other_line(&line),
+            }
         }
-        self.tail.push(&line);
         self.tail.push(terminator);
     }
 }

@@ -36,6 +36,8 @@ impl LongValues {
 fn may_go_on(trace: &[u8]) -> bool {
     let command = &trace[trace.iter().take_while(|byte| matches!(byte, b'+' | b' ')).count()..];
     let has_open_quote = command.iter().filter(|byte| **byte == b'\'').count() % 2 == 1;
-    let is_assignment = assigned_value(command).is_some() && (has_open_quote || !command.contains(&b' '));
-    is_assignment || printed_value(trace).is_some() || memchr::memmem::find(trace, b"-----BEGIN ").is_some()
+    let has_open_bracket = command.starts_with(b"[") && !command.ends_with(b"]");
+    let is_assignment = assigned_value(command).is_some() && !command.contains(&b' ');
+    let has_key = memchr::memmem::find(trace, b"-----BEGIN ").is_some();
+    has_open_quote || has_open_bracket || is_assignment || has_key || printed_value(trace).is_some()
 }

@@ -7,6 +7,7 @@ mod long_values;
 mod mixed_traces;
 mod options;
 mod output;
+mod traces;
 mod values;
 
 use std::ffi::OsStr;
@@ -23,6 +24,7 @@ pub(super) use long_values::LongValues;
 pub(super) use mixed_traces::MixedTraces;
 pub(super) use output::in_variable;
 pub use output::mask_output;
+pub(super) use traces::without_arguments;
 
 /// Scripts are searched to this depth. `ssh` with `docker exec` and `sh -c` in a script needs three levels.
 const MAX_NESTING: usize = 8;
