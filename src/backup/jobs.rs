@@ -126,24 +126,32 @@ impl JoinedSeries {
         if let Some(narrowed_at) = next.narrowed_at() {
             let is_separate = |last: &&Receipt| next.follows(last) && jobs.standing(last, next) == Standing::Separate;
             let wider = jobs.last_backups().iter().copied().find(is_separate);
+            let wider_baseline = wider.and_then(|wider| wider.baseline.as_ref());
+            let has_same_names = wider_baseline.is_some_and(|wider| wider.has_same_names_as(&baseline));
+            let is_kept_by_wider =
+                |loss: &Loss| wider_baseline.is_some_and(|wider| still_has(wider, loss, has_same_names));
             let acceptance = self.acceptance.as_ref().filter(|accepted| accepted.covers_scope(next));
             baseline.forget_absent_since(narrowed_at, |loss| {
-                wider.is_some_and(|wider| is_left_to_wider_job(loss, next, wider))
-                    || acceptance.is_some_and(|accepted| accepted.covers_omission(loss))
+                // The wider job may end, so it cannot take over a loss of what this job still backs up.
+                let is_omitted = !loss.is_in_scope || (may_match_glob(loss, next) && is_kept_by_wider(loss));
+                (wider.is_some() && is_omitted) || acceptance.is_some_and(|accepted| accepted.covers_omission(loss))
             });
         }
         baseline
     }
 }
 
-/// Whether the job of `narrower` may forget a `loss` that began with its first backup, now that the job of `wider` has
-/// run again. That job may end, so it cannot take over a loss of what the narrower one still backs up.
-fn is_left_to_wider_job(loss: &Loss, narrower: &Receipt, wider: &Receipt) -> bool {
-    // A glob cannot be matched with a hashed name. It explains the absence if the wider job has lost nothing since.
-    let may_match_glob =
-        loss.is_sealed && !loss.is_named && narrower.scope.as_ref().is_some_and(Scope::excludes_by_glob);
-    let misses_nothing = |baseline: &Baseline| {
-        baseline.latest().time >= loss.began() && baseline.losses.iter().all(|other| other.last != loss.last)
+/// Whether an exclusion of `receipt` may explain `loss`, because a glob cannot be matched with a hashed name.
+fn may_match_glob(loss: &Loss, receipt: &Receipt) -> bool {
+    loss.is_sealed && !loss.is_named && receipt.scope.as_ref().is_some_and(Scope::excludes_by_glob)
+}
+
+/// Whether the `baseline` of one job has seen a backup since the `loss` of another job, and does not share that loss.
+fn still_has(baseline: &Baseline, loss: &Loss, has_same_names: bool) -> bool {
+    let may_overlap = |other: &Loss| {
+        !has_same_names
+            || Path::new(&loss.name).starts_with(&other.name)
+            || Path::new(&other.name).starts_with(&loss.name)
     };
-    !loss.is_in_scope || (may_match_glob && wider.baseline.as_ref().is_some_and(misses_nothing))
+    baseline.latest().time >= loss.began() && !baseline.losses.iter().any(may_overlap)
 }
