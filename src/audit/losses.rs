@@ -1,11 +1,12 @@
 //! Finds the databases, tables, directories and named files that the newest backup of a series or a part has lost.
 
 use std::collections::BTreeSet;
+use std::path::Path;
 
 use jiff::Timestamp;
 use veritar_core::code::Severity;
 use veritar_core::{Finding, escaped_path_text, to_u64};
-use veritar_history::document::ArchiveRecord;
+use veritar_history::document::{ArchiveRecord, Overall};
 use veritar_history::{AcceptedLoss, Baseline, Census, ItemChoices, Loss, Sighting};
 
 use crate::acceptance::ALL_LOSSES;
@@ -64,7 +65,9 @@ pub(crate) fn find(
 fn add_earlier_copies(losses: &mut [Loss], backups: &[Compared], records: &[ArchiveRecord], censuses: Censuses<'_>) {
     let with_records = backups.iter().filter_map(|backup| Some((backup, records.get(backup.index)?)));
     let existing: Vec<_> = with_records.filter(|(_, record)| !record.is_deleted).collect();
-    let lacks_archive = |loss: &&mut Loss| existing.iter().all(|(_, record)| record.source != loss.last.archive);
+    let usable =
+        || existing.iter().map(|(_, record)| *record).chain(of_other_jobs(backups, records).map(|(_, other)| other));
+    let lacks_archive = |loss: &&mut Loss| usable().all(|record| record.source != loss.last.archive);
     let mut open: Vec<&mut Loss> = losses.iter_mut().filter(lacks_archive).collect();
 
     // The newest backup has the loss, and any other one after the last copy may have a small rest of the item.
@@ -78,6 +81,23 @@ fn add_earlier_copies(losses: &mut [Loss], backups: &[Compared], records: &[Arch
             }
         }
     }
+}
+
+/// Returns the intact archives of the other jobs in the series of `backups`, with their record indexes. The first backup
+/// of a job is compared with another job, which then has the last copy of a lost item.
+fn of_other_jobs<'r>(
+    backups: &[Compared],
+    records: &'r [ArchiveRecord],
+) -> impl Iterator<Item = (usize, &'r ArchiveRecord)> + use<'r> {
+    let newest = backups.last().and_then(|backup| records.get(backup.index));
+    let newest = newest.and_then(|record| Some((Path::new(&record.source).parent(), record.receipt.as_ref()?)));
+    records.iter().enumerate().filter(move |(_, record)| {
+        let is_intact = record.verdict == Overall::Pass && !record.is_deleted;
+        newest.zip(record.receipt.as_ref()).is_some_and(|((directory, own), other)| {
+            let is_of_series = own.series == other.series && Path::new(&record.source).parent() == directory;
+            is_intact && own.job != other.job && is_of_series
+        })
+    })
 }
 
 /// Returns the losses that [`find`] leaves out because of an acceptance that names only an item.
@@ -141,13 +161,20 @@ fn compare(
             with_losses.insert(index);
         }
     }
-    let Some(recorded) = recorded else {
+    let Some(mut recorded) = recorded else {
         return Comparison { losses: own.reported().cloned().collect(), with_losses, baseline: own };
     };
 
+    let is_last_copy =
+        |(_, record): &(usize, &ArchiveRecord)| recorded.reported().any(|loss| record.file_name() == loss.last.archive);
+    let last_copies: Vec<_> = of_other_jobs(backups, records).filter(is_last_copy).collect();
+    for census in last_copies.iter().filter_map(|(index, _)| censuses(*index)) {
+        recorded.reveal(census.names());
+    }
     let mut losses: Vec<Loss> = recorded_losses(Some(&recorded), choices).cloned().collect();
     for loss in &mut losses {
-        if let Some((_, record)) = with_records().rfind(|(_, record)| record.file_name() == loss.last.archive) {
+        let mut usable = last_copies.iter().map(|(_, record)| *record).chain(with_records().map(|(_, record)| record));
+        if let Some(record) = usable.rfind(|record| record.file_name() == loss.last.archive) {
             loss.last.archive.clone_from(&record.source);
         }
     }

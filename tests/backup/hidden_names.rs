@@ -87,7 +87,19 @@ fn a_directory_that_a_glob_excludes_is_no_loss_once_the_wider_job_has_returned()
 fn a_glob_does_not_explain_a_loss_that_the_wider_job_has_too() {
     let Some(shell) = site_with_two_jobs() else { return };
     let output = shell.ok(&format!("{TWO_JOBS} rm -r site/{DIRECTORY}; {{ narrow; wide; }} > /dev/null; narrow"));
-    assert!(output.contains("loss/directory"), "{output}");
+    assert!(output.contains("directory with 4 files") && !output.contains("with 19 files"), "{output}");
+
+    // Both jobs report the loss, and both find the last copy, which is an archive of the wider one.
+    let (_, audit, _) = shell.run("veritar audit b --secret-key key --no-steps --format json");
+    let audit: Value = serde_json::from_str(&audit).unwrap();
+    let of_series = |series: &Value| series["lost_items"].as_array().unwrap().clone();
+    let losses: Vec<Value> = audit["series"].as_array().unwrap().iter().flat_map(of_series).collect();
+    assert_eq!(losses.len(), 2, "{audit}");
+    for loss in losses {
+        assert_eq!(loss["name"], format!("site/{DIRECTORY}"));
+        shell.ok(&format!("test -f {}", loss["last"]["archive"]));
+    }
+
     let copies =
         shell.ok(&format!("{TWO_JOBS} wide >&2; gpg --import key; copies {DIRECTORY}/file1; gpgconf --kill all"));
     assert_eq!(copies.trim(), "1");
