@@ -71,6 +71,9 @@ fn a_traced_value_stays_hidden_whatever_its_prompt_and_its_lines() {
         "PS4='+dump.sh:'; echo Tr0ub4dor > /dev/null",
         r#"login=$(cat login); printf '%s\n' "$login" > /dev/null"#,
         r#"pem=$(cat key); echo "$pem" > /dev/null"#,
+        "printf 'Dumping... ' >&2; P=Tr0ub4dor",
+        r#"BACKUP_KEY=$(tail -n 1 login); sh -c 'echo no route >&2; exit 1' "key='$BACKUP_KEY'" || exit"#,
+        "PS4='+ ${LINENO}: '; P=Tr0ub4dor; sh -c 'echo no route >&2' || true; exit 1",
     ] {
         let shell = Shell::new(&format!(r"mkdir b; printf 'me\nTr0ub4dor\n' > login; printf -- '{key}' > key"));
         shell.write("dump.sh", format!("{script}; echo no route >&2; exit 1").as_bytes());

@@ -20,7 +20,7 @@ use zeroize::Zeroizing;
 use super::child::pipe_has_writer;
 use super::command::REDACTED;
 use super::discard::discard_rest;
-use super::passwords::{LongValues, MixedTraces, mask_output, without_arguments};
+use super::passwords::{LongValues, MixedTraces, mask_output, trace_after_message, traced_value, without_arguments};
 use super::redact::Redactor;
 
 /// The number of bytes from the end of stderr that are kept.
@@ -59,6 +59,8 @@ impl StderrReader {
         let last_activity = Arc::new(AtomicU64::new(0));
         let splitter = LineSplitter {
             redactor,
+            variables: Redactor::default(),
+            is_tracing: false,
             traces: MixedTraces::default(),
             values: LongValues::default(),
             line: Zeroizing::new(Vec::with_capacity(4 * MAX_LINE_BYTES)),
@@ -163,6 +165,10 @@ impl Tail {
 /// The state of the thread, which splits the output into lines and redacts them.
 struct LineSplitter {
     redactor: Redactor,
+    /// The values of traced assignments. They are only hidden in traces, because most of them are harmless.
+    variables: Redactor,
+    /// Whether the output has had a trace.
+    is_tracing: bool,
     traces: MixedTraces,
     values: LongValues,
     /// The unfinished line, which may still contain secrets.
@@ -216,6 +222,11 @@ impl LineSplitter {
             let (line, rest) = bytes.split_at(end);
             let (terminator, rest) = rest.split_at(1);
             self.line.extend_from_slice(line);
+            if self.is_tracing
+                && let Some(start) = trace_after_message(&self.line)
+            {
+                self.end_line_at(self.redactor.cut(&self.line, start));
+            }
             self.end_line(terminator);
             bytes = rest;
         }
@@ -226,10 +237,15 @@ impl LineSplitter {
         let longest = self.redactor.longest();
         while self.line.len() > MAX_LINE_BYTES.saturating_add(2 * longest) {
             let cut = self.redactor.cut(&self.line, self.line.len() - longest.max(1));
-            let rest = Zeroizing::new(self.line.split_off(cut));
-            self.end_line(b"");
-            self.line.extend_from_slice(&rest);
+            self.end_line_at(cut);
         }
+    }
+
+    /// Ends the buffered line after `length` bytes. Its rest begins the next one.
+    fn end_line_at(&mut self, length: usize) {
+        let rest = Zeroizing::new(self.line.split_off(length));
+        self.end_line(b"");
+        self.line.extend_from_slice(&rest);
     }
 
     /// Redacts the buffered line, sends it as a progress message, and adds it to the tail together with `terminator`.
@@ -246,6 +262,7 @@ impl LineSplitter {
         } else {
             self.redactor.redact(&masked)
         };
+        let assigned = if self.line.starts_with(b"+") { traced_value(&self.line) } else { None };
         // `clear` alone would leave the bytes in memory.
         self.line.fill(0);
         self.line.clear();
@@ -254,10 +271,14 @@ impl LineSplitter {
             // A full queue drops the line.
             let _ = self.lines.try_send(escaped_short(short_trace.as_ref().unwrap_or(&line)));
             match short_trace {
-                Some(short_trace) => self.tail.push_trace(&short_trace, Zeroizing::new(line)),
+                Some(short_trace) => {
+                    self.is_tracing = true;
+                    self.tail.push_trace(&short_trace, Zeroizing::new(self.variables.redact(&Zeroizing::new(line))));
+                }
                 None => self.tail.push_other_line(&line),
             }
         }
+        self.variables.add_guessed(assigned.as_slice());
         self.tail.push(terminator);
     }
 }

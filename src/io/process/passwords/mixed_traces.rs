@@ -29,11 +29,12 @@ impl MixedTraces {
     }
 }
 
-/// A prompt directly follows a word or another prompt. The plus in `expr 1 + 2` follows a space.
+/// A prompt directly follows a word or another prompt. The plus in `expr 1 + 2` follows a space, and that in `PS4=+ ` is a value.
 fn count_prompts(line: &[u8]) -> usize {
     let is_prompt = |start: &usize| {
         let before = &line[..*start];
-        !before.ends_with(b" ") || before.ends_with(PROMPT)
+        let is_new_prompt = before.ends_with(b"PS4=") || before.ends_with(b"PS4='");
+        !is_new_prompt && (!before.ends_with(b" ") || before.ends_with(PROMPT))
     };
     memchr::memmem::find_iter(line, PROMPT).filter(is_prompt).count()
 }

@@ -24,7 +24,7 @@ pub(super) use long_values::LongValues;
 pub(super) use mixed_traces::MixedTraces;
 pub(super) use output::in_variable;
 pub use output::mask_output;
-pub(super) use traces::without_arguments;
+pub(super) use traces::{trace_after_message, traced_value, without_arguments};
 
 /// Scripts are searched to this depth. `ssh` with `docker exec` and `sh -c` in a script needs three levels.
 const MAX_NESTING: usize = 8;
