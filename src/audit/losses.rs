@@ -83,8 +83,8 @@ fn add_earlier_copies(losses: &mut [Loss], backups: &[Compared], records: &[Arch
     }
 }
 
-/// Returns the intact archives of the other jobs in the series of `backups`, with their record indexes. The first backup
-/// of a job is compared with another job, which then has the last copy of a lost item.
+/// Returns the intact archives of the other jobs in the series of `backups`, with their record indexes. The first
+/// backup of a job is compared with another job, which then has the last copy of a lost item.
 fn of_other_jobs<'r>(
     backups: &[Compared],
     records: &'r [ArchiveRecord],

@@ -29,7 +29,8 @@ impl MixedTraces {
     }
 }
 
-/// A prompt directly follows a word or another prompt. The plus in `expr 1 + 2` follows a space, and that in `PS4=+ ` is a value.
+/// A prompt directly follows a word or another prompt. The plus in `expr 1 + 2` follows a space, and that in
+/// `PS4=+ ` is a value.
 fn count_prompts(line: &[u8]) -> usize {
     let is_prompt = |start: &usize| {
         let before = &line[..*start];
