@@ -247,8 +247,8 @@ pub(crate) struct ItemArgs {
     /// alarms, such as a smaller backup. Values from the configuration apply too.
     ///
     /// On the command line of `veritar backup`, the option applies to the series of that run, and lets retention delete
-    /// the last copy. The receipt records the decision, so one run is enough. A value from the configuration, the
-    /// environment or `[common]` never permits a deletion.
+    /// the last copy. The receipt records the decision, so one run of each job is enough. A value from the
+    /// configuration, the environment or `[common]` never permits a deletion.
     #[arg(long, value_name = "NAME", env = "VERITAR_ACCEPT_LOSS", help_heading = "Checks", hide_short_help = true)]
     accept_loss: Vec<String>,
     /// Report the loss of a file, or of an item that looks temporary (repeatable)
