@@ -106,6 +106,23 @@ fn a_glob_does_not_explain_a_loss_that_the_wider_job_has_too() {
 }
 
 #[test]
+fn the_last_copy_stays_if_the_wider_job_has_never_seen_the_lost_directory() {
+    let Some(shell) = site_with_two_jobs() else { return };
+    let copies = shell.ok(&format!(
+        "{TWO_JOBS}
+         {{
+             narrow; wide
+             mkdir site/orders; for n in $(seq 12); do seq $n 2000 > site/orders/order$n; done
+             narrow; narrow; narrow
+             rm -r site/orders
+             narrow; wide; narrow; narrow; narrow
+         }} >&2
+         gpg --import key; copies orders/order12; gpgconf --kill all"
+    ));
+    assert_eq!(copies.trim(), "1");
+}
+
+#[test]
 fn no_encryption_leaves_a_name_in_the_receipt() {
     let Some(shell) = site() else { return };
     // In each case, the filter in the first column encrypts, and that in the second is the control.
