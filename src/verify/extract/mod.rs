@@ -13,6 +13,7 @@
 mod chain;
 mod findings;
 mod objects;
+mod parents;
 mod placement;
 mod salvage;
 mod selection;
@@ -486,7 +487,8 @@ impl<'a> ExtractionJob<'a> {
 
     /// Completes the tree, and makes it the target unless a selected member is missing from it.
     fn publish(&self, tree: Tree<'_>, mut extraction: Extraction) -> Result<Extraction, ExtractError> {
-        let Tree { unpacker, placement, mut counts, originals, .. } = tree;
+        let Tree { mut unpacker, mut placement, mut counts, originals, .. } = tree;
+        std::mem::take(&mut placement.parents).hand_over(&mut unpacker)?;
         let mut unpacked = unpacker.finish()?;
         counts.files = counts.files.saturating_sub(unpacked.unwritten_files);
         // An original that was not selected has been counted as a file, and its first hard link takes its place.

@@ -10,6 +10,7 @@ use veritar_core::{Entry, EntryKind, Finding, Location, clipped_path, code, coun
 
 use super::ExtractOptions;
 use super::chain::Chain;
+use super::parents::Parents;
 use super::selection::Selection;
 use crate::query::typed_name::WrongGuess;
 
@@ -48,6 +49,7 @@ pub(super) struct Placement<'a> {
     pub(super) options: &'a ExtractOptions,
     pub(super) selection: Selection,
     pub(super) chain: Option<Chain>,
+    pub(super) parents: Parents,
     originals: Originals,
     /// The originals that this pass has missed, and the first hard link that needed one.
     missed_originals: HashSet<MemberKey>,
@@ -79,6 +81,7 @@ impl<'a> Placement<'a> {
             options,
             selection: Selection::new(options),
             chain: (!options.increments.is_empty()).then(Chain::default),
+            parents: Parents::default(),
             originals,
             missed_originals: HashSet::new(),
             first_incomplete_link: None,
@@ -94,7 +97,7 @@ impl<'a> Placement<'a> {
 
     /// Shows the next member to the guesses, before it is placed.
     pub(super) fn guess(&mut self, entry: &Entry<'_>) -> Result<(), WrongGuess> {
-        if !self.options.guesses_names {
+        if !self.selection.has_guesses() {
             return Ok(());
         }
         self.selection.guess(&normalized(&self.decoded(entry.path)), entry.kind)
@@ -114,8 +117,12 @@ impl<'a> Placement<'a> {
         if requested.is_some() && in_tree.is_none() && entry.kind != EntryKind::Directory {
             self.stripped_members += 1;
         }
-        if let (Some(stored), Some(place), 1..) = (&requested, &in_tree, self.options.strip_components) {
-            self.occupy(place, stored, entry.kind == EntryKind::Directory);
+        if let (Some(stored), Some(place)) = (&requested, &in_tree) {
+            let decoded = self.decoded(stored);
+            self.new_bytes += self.parents.use_above(&normalized(&decoded));
+            if self.options.strip_components > 0 {
+                self.occupy(place, stored, entry.kind == EntryKind::Directory);
+            }
         }
         let is_in_tree = in_tree.is_some();
         let path = in_tree.or_else(|| self.place_of_original(entry.path))?;
@@ -149,9 +156,19 @@ impl<'a> Placement<'a> {
         Some(finding.with_fix(fix))
     }
 
-    /// Returns the place that an unselected directory has if selected members lie below it.
-    pub(super) fn place_as_parent(&self, entry: &Entry<'_>) -> Option<Vec<u8>> {
-        if entry.kind == EntryKind::Directory { self.place_in_tree(&self.final_path(entry.path)?) } else { None }
+    /// Keeps an `entry` that is not written, if it is a directory that may be above a selected member.
+    pub(super) fn keep_as_parent(&mut self, entry: &Entry<'_>) {
+        if entry.kind != EntryKind::Directory {
+            return;
+        }
+        let Some(stored) = self.final_path(entry.path) else { return };
+        let decoded = self.decoded(&stored);
+        let path = normalized(&decoded);
+        if self.selection.may_select_below(&path)
+            && let Some(place) = self.place_in_tree(&stored)
+        {
+            self.new_bytes += self.parents.keep(entry, &path, place);
+        }
     }
 
     fn final_path<'p>(&self, stored: &'p [u8]) -> Option<Cow<'p, [u8]>> {

@@ -1,6 +1,6 @@
 //! Decides which members the paths of an extraction select, and notices paths that select nothing.
 
-use std::collections::{BTreeSet, HashMap};
+use std::collections::{HashMap, HashSet};
 
 use veritar_core::{
     ClusterStore, EntryKind, Finding, Location, code, composed, escaped_message, escaped_short, normalized, unescaped,
@@ -22,8 +22,10 @@ pub(super) struct Selection {
     requests: Vec<RequestedPath>,
     /// The indexes of the requests for each literal path. A script may pass thousands of paths.
     literals: HashMap<Vec<u8>, Vec<usize>>,
-    /// Most prefixes of a path have none of these lengths, and need not be hashed.
-    literal_lengths: BTreeSet<usize>,
+    /// The different lengths of those paths. Only prefixes of these lengths need to be looked up.
+    literal_lengths: Vec<usize>,
+    /// The directories above those paths.
+    literal_parents: HashSet<Vec<u8>>,
     /// The indexes of the requests that are also patterns.
     patterns: Vec<(usize, PathFilter)>,
     /// The indexes of the requests that may be file names.
@@ -44,7 +46,8 @@ impl Selection {
             filter,
             requests: Vec::new(),
             literals: HashMap::new(),
-            literal_lengths: BTreeSet::new(),
+            literal_lengths: Vec::new(),
+            literal_parents: HashSet::new(),
             patterns: Vec::new(),
             guesses: Vec::new(),
         };
@@ -64,6 +67,10 @@ impl Selection {
         selection
     }
 
+    pub(super) fn has_guesses(&self) -> bool {
+        !self.guesses.is_empty()
+    }
+
     /// Selects the member with the normalised `path` if it is the first file with a typed name.
     pub(super) fn guess(&mut self, path: &[u8], kind: EntryKind) -> Result<(), WrongGuess> {
         let mut guessed = Vec::new();
@@ -80,7 +87,11 @@ impl Selection {
 
     fn add_literal(&mut self, path: &[u8], request: usize) {
         let path = composed(path).into_owned();
-        self.literal_lengths.insert(path.len());
+        if !self.literal_lengths.contains(&path.len()) {
+            self.literal_lengths.push(path.len());
+        }
+        let parent_ends = [0].into_iter().chain(memchr::memchr_iter(b'/', &path));
+        self.literal_parents.extend(parent_ends.map(|end| path[..end].to_vec()));
         self.literals.entry(path).or_default().push(request);
     }
 
@@ -92,6 +103,15 @@ impl Selection {
     /// Whether the member with the normalised `path` is selected.
     pub(super) fn contains(&self, path: &[u8]) -> bool {
         self.filter.matches(path) && (self.requests.is_empty() || !self.matching_requests(path).is_empty())
+    }
+
+    /// Whether a selected member can lie below the normalised `directory`.
+    pub(super) fn may_select_below(&self, directory: &[u8]) -> bool {
+        let has_only_literals = !self.requests.is_empty() && self.patterns.is_empty() && !self.has_guesses();
+        // The filter can leave out a requested directory, and still select files in it.
+        !has_only_literals
+            || self.literal_parents.contains(&*composed(directory))
+            || !self.matching_requests(directory).is_empty()
     }
 
     /// Like [`Self::contains`], but also records that the archive has this member.
@@ -113,12 +133,20 @@ impl Selection {
 
     fn matching_requests(&self, path: &[u8]) -> Vec<usize> {
         let path = composed(path);
-        // The empty prefix stands for `.`, which selects everything.
-        let prefix_ends = [0].into_iter().chain(memchr::memchr_iter(b'/', &path)).chain([path.len()]);
-        let prefix_ends = prefix_ends.filter(|end| self.literal_lengths.contains(end));
-        let by_literal = prefix_ends.filter_map(|end| self.literals.get(&path[..end])).flatten().copied();
-        let by_pattern = self.patterns.iter().filter(|(_, pattern)| pattern.matches(&path)).map(|(index, _)| *index);
-        by_literal.chain(by_pattern).collect()
+        let mut matching = Vec::new();
+        for &length in &self.literal_lengths {
+            // The empty prefix stands for `.`, which selects everything.
+            let ends_component = length == 0 || length == path.len() || path.get(length) == Some(&b'/');
+            if ends_component && let Some(requests) = self.literals.get(&path[..length]) {
+                matching.extend(requests);
+            }
+        }
+        for (index, pattern) in &self.patterns {
+            if pattern.matches(&path) {
+                matching.push(*index);
+            }
+        }
+        matching
     }
 
     /// Returns an error for each path that has selected nothing.

@@ -99,13 +99,11 @@ impl<'a> Tree<'a> {
         self.check_stop()?;
         self.placement.guess(entry).map_err(|_| ExtractError::WrongGuess)?;
         let destination = self.placement.place(entry);
+        if destination.is_none() {
+            self.placement.keep_as_parent(entry);
+        }
         self.unpacker.hold(self.placement.take_new_bytes())?;
-        let Some(destination) = destination else {
-            if let Some(path) = self.placement.place_as_parent(entry) {
-                self.unpacker.add_possible_parent(entry, &path)?;
-            }
-            return Ok(false);
-        };
+        let Some(destination) = destination else { return Ok(false) };
 
         let is_added = self.unpacker.add(entry, &destination.path, &destination.link)?;
         if is_added {

@@ -1,5 +1,6 @@
 //! Collects the paths that the user may have meant, in case the archive has no member with the typed path.
 
+use memchr::memmem::Finder;
 use veritar_core::{MAX_PATH_BYTES, base_name, normalized};
 use veritar_rule::closest;
 
@@ -8,8 +9,10 @@ const MAX_SHOWN: usize = 5;
 
 /// The first few paths that resemble a typed one. The case of ASCII letters is ignored.
 pub struct SimilarPaths {
-    /// The last component of the typed path, in lower case.
-    name: Vec<u8>,
+    /// Searches for the last component of the typed path, in lower case.
+    name: Box<Finder<'static>>,
+    /// The latest path in lower case. The buffer is reused.
+    lower_case: Vec<u8>,
     with_same_name: Vec<Vec<u8>>,
     containing_name: Vec<Vec<u8>>,
     with_other_spelling: Vec<Vec<u8>>,
@@ -22,7 +25,8 @@ impl SimilarPaths {
     pub fn new(typed: &[u8]) -> Self {
         let name = base_name(&normalized(typed)).to_ascii_lowercase();
         Self {
-            name,
+            name: Box::new(Finder::new(&name).into_owned()),
+            lower_case: Vec::new(),
             with_same_name: Vec::new(),
             containing_name: Vec::new(),
             with_other_spelling: Vec::new(),
@@ -32,14 +36,17 @@ impl SimilarPaths {
 
     /// Remembers `path` if it is similar.
     pub fn consider(&mut self, path: &[u8]) {
-        if self.name.is_empty() || path.len() > MAX_PATH_BYTES {
+        if self.name.needle().is_empty() || path.len() > MAX_PATH_BYTES {
             return;
         }
-        let paths = if base_name(path).eq_ignore_ascii_case(&self.name) {
+        self.lower_case.clear();
+        self.lower_case.extend(path.iter().map(u8::to_ascii_lowercase));
+        let name = base_name(&self.lower_case);
+        let paths = if name == self.name.needle() {
             &mut self.with_same_name
-        } else if self.is_name_in(path) {
+        } else if self.name.find(&self.lower_case).is_some() {
             &mut self.containing_name
-        } else if self.may_be_misspelling_of(base_name(path)) {
+        } else if self.may_be_misspelling_of(name) {
             &mut self.with_other_spelling
         } else {
             return;
@@ -51,22 +58,14 @@ impl SimilarPaths {
         }
     }
 
-    fn is_name_in(&self, path: &[u8]) -> bool {
-        let Some(first) = self.name.first() else { return false };
-        let mut starts = memchr::memchr2_iter(*first, first.to_ascii_uppercase(), path);
-        starts.any(|start| {
-            path.get(start..start + self.name.len()).is_some_and(|part| part.eq_ignore_ascii_case(&self.name))
-        })
-    }
-
+    /// `name` is in lower case.
     fn may_be_misspelling_of(&self, name: &[u8]) -> bool {
+        let typed = self.name.needle();
         // These tests are much faster than the edit distance, and rule out nearly all names.
-        let is_same_letter = |typed: Option<&u8>, real: Option<&u8>| typed.copied() == real.map(u8::to_ascii_lowercase);
-        if name.len().abs_diff(self.name.len()) > 1 || !is_same_letter(self.name.first(), name.first()) {
+        if name.len().abs_diff(typed.len()) > 1 || typed.first() != name.first() {
             return false;
         }
-        let (typed, name) = (String::from_utf8_lossy(&self.name), String::from_utf8_lossy(name).to_ascii_lowercase());
-        closest(&typed, &[&name]).is_some()
+        closest(&String::from_utf8_lossy(typed), &[&String::from_utf8_lossy(name)]).is_some()
     }
 
     /// Whether no path is similar.

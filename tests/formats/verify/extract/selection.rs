@@ -41,9 +41,29 @@ fn the_parents_of_a_selected_file_keep_their_modes() {
     let tar = Tarball::default().header(&private(b"data/")).file("data/key.pem", b"key").header(&private(b"other/"));
     site.write("archive", tar.end());
 
-    site.extract("archive '*.pem' --to target").assert(0, &NONE);
-    assert_eq!(site.names("target"), ["data"]);
-    assert_eq!(site.path("target/data").metadata().unwrap().mode() & 0o777, 0o710);
+    for path in ["'*.pem'", "data/key.pem", "./data//key.pem", "key.pem"] {
+        site.extract(&format!("archive {path} --to target")).assert(0, &NONE);
+        assert_eq!(site.names("target"), ["data"], "{path}");
+        assert_eq!(site.path("target/data").metadata().unwrap().mode() & 0o777, 0o710, "{path}");
+        site.remove("target");
+    }
+}
+
+#[test]
+fn a_stripped_parent_does_not_get_the_mode_of_another_directory_with_its_name() {
+    let site = Site::new();
+    site.shell(
+        "mkdir -p live/keys test/keys; echo key > live/keys/key.pem; chmod 700 live/keys; chmod 777 test/keys
+         tar -cf usual.tar live test
+         tar -cf directories-first.tar --no-recursion live/keys test/keys live/keys/key.pem
+         tar -cf directories-last.tar --no-recursion live/keys/key.pem live/keys test/keys",
+    );
+
+    for selection in ["usual.tar live/keys/key.pem", "directories-first.tar '*.pem'", "directories-last.tar key.pem"] {
+        site.extract(&format!("{selection} --strip-components 1 --to target")).assert(0, &NONE);
+        assert_eq!(site.path("target/keys").metadata().unwrap().mode() & 0o777, 0o700, "{selection}");
+        site.remove("target");
+    }
 }
 
 #[test]
