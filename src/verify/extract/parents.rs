@@ -7,10 +7,13 @@ use std::collections::HashSet;
 use std::hash::{BuildHasher as _, RandomState};
 
 use veritar_archive::{UnpackError, Unpacker};
-use veritar_core::{Attribute, Entry, parent_path};
+use veritar_core::{Attribute, Entry};
 
 /// The memory that is charged for each digest in a set.
 const DIGEST_BYTES: usize = 24;
+
+/// The digest of the empty path, which is the top of the archive.
+const TOP_DIGEST: u64 = 0;
 
 /// An [`Entry`] that owns its names and attributes.
 struct Directory {
@@ -38,8 +41,9 @@ impl Parents {
             |attribute: &Attribute| size_of::<Attribute>() + attribute.name.len() + attribute.value.len();
         let attribute_bytes: usize = entry.attributes.iter().map(of_attribute).sum();
         let name_bytes = place.len() + entry.path.len() + entry.uname.len() + entry.gname.len();
+        let path_digest = components(path).fold(TOP_DIGEST, |parent, name| self.digest_of_child(parent, name));
         self.unselected.push(Directory {
-            path_digest: self.path_hasher.hash_one(path),
+            path_digest,
             place,
             numbers: Entry { path: b"", uname: b"", gname: b"", link: b"", attributes: &[], ..*entry },
             path: entry.path.to_vec(),
@@ -53,12 +57,17 @@ impl Parents {
     /// Records the directories above a selected member with this normalised `path`. Returns the memory that this takes.
     pub(super) fn use_above(&mut self, path: &[u8]) -> usize {
         let known = self.in_use.len();
-        let mut directory = parent_path(path);
-        // The top is its own parent, so the loop ends there at the latest.
-        while self.in_use.insert(self.path_hasher.hash_one(directory)) {
-            directory = parent_path(directory);
+        let mut directory = TOP_DIGEST;
+        for name in components(path) {
+            self.in_use.insert(directory);
+            directory = self.digest_of_child(directory, name);
         }
         (self.in_use.len() - known) * DIGEST_BYTES
+    }
+
+    /// Hashing each prefix as a whole would take quadratic time, and the depth of a path is only checked later.
+    fn digest_of_child(&self, parent: u64, name: &[u8]) -> u64 {
+        self.path_hasher.hash_one((parent, name))
     }
 
     /// Gives `unpacker` the metadata of the directories that are in use.
@@ -69,4 +78,8 @@ impl Parents {
         }
         Ok(())
     }
+}
+
+fn components(path: &[u8]) -> impl Iterator<Item = &[u8]> {
+    path.split(|byte| *byte == b'/').filter(|name| !name.is_empty())
 }

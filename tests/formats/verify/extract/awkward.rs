@@ -245,3 +245,14 @@ fn no_directories_are_created_for_a_path_beyond_the_depth_limit() {
     assert!(!String::from_utf8(site.read("trace")).unwrap().contains("deep"));
     assert_eq!(site.names("."), ["archive", "trace"]);
 }
+
+#[test]
+fn a_path_with_400_000_components_is_refused() {
+    let site = Site::new();
+    site.write("archive", pack(&[('f', &format!("{}file", "a/".repeat(399_999)), "")]));
+
+    let run = site.run("\"$veritar\" extract archive --to target");
+
+    assert!(run.code == Some(3) && run.text.contains("path-depth=400000"), "{}", run.text);
+    assert_eq!(site.names("."), ["archive"]);
+}
