@@ -11,6 +11,7 @@
 //! hard link is, the archive is read a second time.
 
 mod chain;
+mod collisions;
 mod findings;
 mod objects;
 mod parents;
@@ -488,7 +489,7 @@ impl<'a> ExtractionJob<'a> {
     /// Completes the tree, and makes it the target unless a selected member is missing from it.
     fn publish(&self, tree: Tree<'_>, mut extraction: Extraction) -> Result<Extraction, ExtractError> {
         let Tree { mut unpacker, mut placement, mut counts, originals, .. } = tree;
-        std::mem::take(&mut placement.parents).hand_over(&mut unpacker)?;
+        placement.add_parents(&mut unpacker)?;
         let mut unpacked = unpacker.finish()?;
         counts.files = counts.files.saturating_sub(unpacked.unwritten_files);
         // An original that was not selected has been counted as a file, and its first hard link takes its place.
@@ -501,8 +502,11 @@ impl<'a> ExtractionJob<'a> {
         let outcome = &mut extraction.outcome;
         let mut errors = findings::refusals(&unpacked, self.policy);
         errors.extend(placement.errors());
-        let (collisions, accepted): (Vec<_>, _) =
-            placement.collision().into_iter().partition(|finding| finding.severity == Severity::Error);
+        let (collisions, accepted): (Vec<_>, _) = placement
+            .collisions
+            .finding(self.options)
+            .into_iter()
+            .partition(|finding| finding.severity == Severity::Error);
         errors.extend(collisions);
         findings::add_all(outcome, accepted);
         if counts.entries == 0 && errors.is_empty() {

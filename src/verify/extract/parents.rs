@@ -6,7 +6,6 @@
 use std::collections::HashSet;
 use std::hash::{BuildHasher as _, RandomState};
 
-use veritar_archive::{UnpackError, Unpacker};
 use veritar_core::{Attribute, Entry};
 
 /// The memory that is charged for each digest in a set.
@@ -70,13 +69,12 @@ impl Parents {
         self.path_hasher.hash_one((parent, name))
     }
 
-    /// Gives `unpacker` the metadata of the directories that are in use.
-    pub(super) fn hand_over(self, unpacker: &mut Unpacker) -> Result<(), UnpackError> {
-        for directory in self.unselected.iter().filter(|directory| self.in_use.contains(&directory.path_digest)) {
+    /// Returns the directories that have a selected member below them, each with its place.
+    pub(super) fn in_use(&self) -> impl Iterator<Item = (Entry<'_>, &[u8])> {
+        self.unselected.iter().filter(|directory| self.in_use.contains(&directory.path_digest)).map(|directory| {
             let Directory { place, numbers, path, uname, gname, attributes, .. } = directory;
-            unpacker.add_possible_parent(&Entry { path, uname, gname, attributes, ..*numbers }, place)?;
-        }
-        Ok(())
+            (Entry { path, uname, gname, attributes, ..*numbers }, place.as_slice())
+        })
     }
 }
 

@@ -2,23 +2,19 @@
 
 use std::borrow::Cow;
 use std::collections::{HashMap, HashSet};
-use std::hash::{BuildHasher as _, RandomState};
 
-use veritar_archive::Staging;
-use veritar_core::code::Severity;
+use veritar_archive::{Staging, UnpackError, Unpacker};
 use veritar_core::{Entry, EntryKind, Finding, Location, clipped_path, code, counted, escaped_short, normalized};
 
 use super::ExtractOptions;
 use super::chain::Chain;
+use super::collisions::Collisions;
 use super::parents::Parents;
 use super::selection::Selection;
 use crate::query::typed_name::WrongGuess;
 
 /// The memory that is charged for a remembered path, in addition to its length.
 const PATH_BYTES: usize = 96;
-
-/// The memory that is charged for remembering which member has a place.
-const OCCUPANT_BYTES: usize = 48;
 
 /// The members that are not selected, but whose content a selected hard link needs. Each has a number.
 #[derive(Default)]
@@ -49,7 +45,7 @@ pub(super) struct Placement<'a> {
     pub(super) options: &'a ExtractOptions,
     pub(super) selection: Selection,
     pub(super) chain: Option<Chain>,
-    pub(super) parents: Parents,
+    parents: Parents,
     originals: Originals,
     /// The originals that this pass has missed, and the first hard link that needed one.
     missed_originals: HashSet<MemberKey>,
@@ -59,12 +55,8 @@ pub(super) struct Placement<'a> {
     damaged_links: HashSet<Vec<u8>>,
     /// The number of selected members, other than directories, whose entire path was stripped.
     stripped_members: u64,
-    /// The digest of the stored path that has taken each place, by the digest of that place, and whether it is a
-    /// directory. It is only filled if components are stripped.
-    occupants: HashMap<u64, (u64, bool)>,
-    path_hasher: RandomState,
-    /// The first member that has replaced one with another stored path.
-    first_collision: Option<Vec<u8>>,
+    /// It only sees the members if components are stripped.
+    pub(super) collisions: Collisions,
     /// The memory that has been used since the last call of [`Self::take_new_bytes`].
     new_bytes: usize,
 }
@@ -88,9 +80,7 @@ impl<'a> Placement<'a> {
             damaged,
             damaged_links: HashSet::new(),
             stripped_members: 0,
-            occupants: HashMap::new(),
-            path_hasher: RandomState::new(),
-            first_collision: None,
+            collisions: Collisions::default(),
             new_bytes: 0,
         }
     }
@@ -121,7 +111,7 @@ impl<'a> Placement<'a> {
             let decoded = self.decoded(stored);
             self.new_bytes += self.parents.use_above(&normalized(&decoded));
             if self.options.strip_components > 0 {
-                self.occupy(place, stored, entry.kind == EntryKind::Directory);
+                self.new_bytes += self.collisions.occupy(place, stored, entry);
             }
         }
         let is_in_tree = in_tree.is_some();
@@ -133,27 +123,15 @@ impl<'a> Placement<'a> {
         Some(Destination { path, link, is_in_tree })
     }
 
-    /// Notices if stripping gives two paths the same place. Directories are merged, which loses nothing.
-    fn occupy(&mut self, place: &[u8], stored: &[u8], is_directory: bool) {
-        let occupant = (self.path_hasher.hash_one(normalized(stored)), is_directory);
-        match self.occupants.insert(self.path_hasher.hash_one(place), occupant) {
-            None => self.new_bytes += OCCUPANT_BYTES,
-            Some((path, was_directory)) if path != occupant.0 && !(was_directory && is_directory) => {
-                self.first_collision.get_or_insert_with(|| clipped_path(stored).to_vec());
+    /// Gives `unpacker` the metadata of the unselected directories above the selected members.
+    pub(super) fn add_parents(&mut self, unpacker: &mut Unpacker) -> Result<(), UnpackError> {
+        for (directory, place) in self.parents.in_use() {
+            if self.options.strip_components > 0 {
+                unpacker.hold(self.collisions.occupy(place, directory.path, &directory))?;
             }
-            Some(_) => {}
+            unpacker.add_possible_parent(&directory, place)?;
         }
-    }
-
-    /// Reports that a file is lost, because stripping has given another one its place.
-    pub(super) fn collision(&self) -> Option<Finding> {
-        let (path, count) = (self.first_collision.as_ref()?, self.options.strip_components);
-        let message = format!("--strip-components {count} gives {} the path of another member", escaped_short(path));
-        let fix = "Strip fewer components, or select one of the directories. To keep only the last of such members, \
-            add `--severity extract/left-out=warning`.";
-        let severity = self.options.severities.get(&code::EXTRACT_LEFT_OUT).unwrap_or(Severity::Error);
-        let finding = Finding::new(&code::EXTRACT_LEFT_OUT, Location::whole(), message).with_severity(severity);
-        Some(finding.with_fix(fix))
+        Ok(())
     }
 
     /// Keeps an `entry` that is not written, if it is a directory that may be above a selected member.

@@ -67,6 +67,39 @@ fn a_stripped_parent_does_not_get_the_mode_of_another_directory_with_its_name() 
 }
 
 #[test]
+fn stripping_merges_only_directories_that_admit_the_same_users() {
+    let site = Site::new();
+    site.shell("mkdir -p live/keys test/keys; echo key > live/keys/key.pem; echo other > test/keys/test.pem");
+    // The options of tar for each of the two directories, and whether they can be merged.
+    let cases = [
+        ("--mode 700", "--mode 755", false),
+        ("--mode 755", "--mode 775 --owner :1001", true),
+        ("--mode 700 --owner :1001", "--mode 700 --owner :1002", false),
+        ("--mode 700 --group :1001", "--mode 700 --group :1002", true),
+        ("--mode 750 --group :1001", "--mode 750 --group :1002", false),
+        ("--mode 755", "--mode 700", false),
+        ("--mode 755", "--mode 777", false),
+    ];
+
+    for (live, test, is_merged) in cases {
+        site.shell(&format!("tar -cf archive {live} live/keys; tar -rf archive {test} test/keys"));
+        // Both directories are selected, neither is, or only one is.
+        for selection in ["", "'*.pem'", "live test/keys/test.pem"] {
+            let arguments = format!("archive {selection} --strip-components 1 --to target");
+            if is_merged {
+                site.shell(&format!("$veritar extract {arguments}"));
+                assert_eq!(site.files("target"), ["keys/key.pem", "keys/test.pem"], "{live}, {test}, {selection}");
+                site.remove("target");
+            } else {
+                let run = site.extract(&arguments);
+                assert!(run.assert(1, &["extract/left-out"]).text.contains("merges test/keys"), "{}", run.text);
+                assert!(!site.has("target"), "{live}, {test}, {selection}");
+            }
+        }
+    }
+}
+
+#[test]
 fn a_path_that_matches_nothing_is_an_error_with_suggestions() {
     let site = Site::new();
     site.write("archive", pack(&[('f', "app/settings.yml", ""), ('f', "other", "")]));
