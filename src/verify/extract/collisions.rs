@@ -1,6 +1,7 @@
 //! Notices when stripping gives two members the same place, and one of them would be lost or lose its protection.
 
 use std::collections::HashMap;
+use std::fmt;
 use std::hash::{BuildHasher as _, RandomState};
 
 use veritar_core::code::Severity;
@@ -9,7 +10,7 @@ use veritar_core::{Entry, EntryKind, Finding, Location, clipped_path, code, esca
 use super::ExtractOptions;
 
 /// The memory that is charged for remembering which member has a place.
-const OCCUPANT_BYTES: usize = 64;
+const OCCUPANT_BYTES: usize = 80;
 
 /// The permissions of the group and of others, and the sticky bit.
 const SHARING_BITS: u32 = 0o1077;
@@ -21,12 +22,33 @@ const WRITABLE_BY_ALL: u32 = 0o002;
 const ACL_NAMES: [&[u8]; 2] = [b"system.posix_acl_access", b"SCHILY.acl.access"];
 
 /// Says who can reach the files in a directory.
-#[derive(Clone, Copy, PartialEq, Eq)]
-enum Access {
-    /// Everybody can read the directory, and not everybody can change it.
-    Public,
-    /// The digest of the mode, the owners and the access control list.
-    Special(u64),
+#[derive(Clone, Copy)]
+struct Access {
+    mode: u32,
+    uid: u64,
+    gid: u64,
+    acl_digest: Option<u64>,
+}
+
+impl Access {
+    fn is_public(self) -> bool {
+        self.mode & (READABLE_BY_ALL | WRITABLE_BY_ALL) == READABLE_BY_ALL
+    }
+
+    /// Only root restores owners. They count for every user, so that a trial has the result of the real restore.
+    fn admits_same_users(self, other: Self) -> bool {
+        let has_same_mode = self.mode & SHARING_BITS == other.mode & SHARING_BITS;
+        let has_same_owners = self.uid == other.uid && (self.gid == other.gid || self.mode & GROUP_BITS == 0);
+        let are_public = self.is_public() && other.is_public();
+        self.acl_digest == other.acl_digest && (are_public || (has_same_mode && has_same_owners))
+    }
+}
+
+impl fmt::Display for Access {
+    fn fmt(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let acl = if self.acl_digest.is_some() { ", access control list" } else { "" };
+        write!(formatter, "mode {:04o}, owner {}:{}{acl}", self.mode, self.uid, self.gid)
+    }
 }
 
 #[derive(Clone, Copy)]
@@ -36,11 +58,11 @@ struct Occupant {
     access: Option<Access>,
 }
 
-enum Collision {
-    /// The member with this path has replaced another one.
-    Replacement(Vec<u8>),
-    /// The directory with this path was merged with one that admits other users.
-    Merge(Vec<u8>),
+/// Two directories that admit different users, and have the same place.
+struct Merge {
+    earlier: Access,
+    later: Access,
+    later_path: Vec<u8>,
 }
 
 #[derive(Default)]
@@ -48,7 +70,9 @@ pub(super) struct Collisions {
     /// The last member at each place, by the digest of that place.
     occupants: HashMap<u64, Occupant>,
     hasher: RandomState,
-    first: Option<Collision>,
+    /// The path of the first member that has replaced one with another path.
+    first_replacement: Option<Vec<u8>>,
+    first_merge: Option<Merge>,
 }
 
 impl Collisions {
@@ -57,46 +81,62 @@ impl Collisions {
         let access = (entry.kind == EntryKind::Directory).then(|| self.access(entry));
         let occupant = Occupant { path_digest: self.hasher.hash_one(normalized(path)), access };
         let Some(earlier) = self.occupants.insert(self.hasher.hash_one(place), occupant) else { return OCCUPANT_BYTES };
+        if earlier.path_digest == occupant.path_digest {
+            return 0;
+        }
 
-        if self.first.is_none() && earlier.path_digest != occupant.path_digest {
-            self.first = match (earlier.access, access) {
-                (Some(earlier), Some(later)) if earlier == later => None,
-                (Some(_), Some(_)) => Some(Collision::Merge(clipped_path(path).to_vec())),
-                _ => Some(Collision::Replacement(clipped_path(path).to_vec())),
-            };
+        match (earlier.access, access) {
+            (Some(earlier), Some(later)) if earlier.admits_same_users(later) => {}
+            (Some(earlier), Some(later)) => {
+                let merge = || Merge { earlier, later, later_path: clipped_path(path).to_vec() };
+                self.first_merge.get_or_insert_with(merge);
+            }
+            _ => {
+                self.first_replacement.get_or_insert_with(|| clipped_path(path).to_vec());
+            }
         }
         0
     }
 
     fn access(&self, directory: &Entry<'_>) -> Access {
-        if directory.mode & (READABLE_BY_ALL | WRITABLE_BY_ALL) == READABLE_BY_ALL {
-            return Access::Public;
-        }
-        // Only root restores owners. They count for every user, so that a trial has the result of the real restore.
-        let group = (directory.mode & GROUP_BITS != 0).then_some(directory.gid);
         let acl = directory.attributes.iter().rfind(|attribute| ACL_NAMES.contains(&attribute.name.as_slice()));
-        let acl = acl.map(|attribute| &attribute.value);
-        Access::Special(self.hasher.hash_one((directory.mode & SHARING_BITS, directory.uid, group, acl)))
+        let acl_digest = acl.map(|attribute| self.hasher.hash_one(&attribute.value));
+        Access { mode: directory.mode, uid: directory.uid, gid: directory.gid, acl_digest }
     }
 
-    /// Reports the first collision.
-    pub(super) fn finding(&self, options: &ExtractOptions) -> Option<Finding> {
-        let (problem, alternative) = match self.first.as_ref()? {
-            Collision::Replacement(path) => (
-                format!("gives {} the path of another member", escaped_short(path)),
-                "keep only the last of such members",
-            ),
-            Collision::Merge(path) => (
-                format!("merges {} with a directory that has other permissions or owners", escaped_short(path)),
-                "merge them with the permissions and owners of one",
-            ),
-        };
-        let message = format!("--strip-components {} {problem}", options.strip_components);
-        let fix = format!(
-            "Strip fewer components, or select one of the directories. To {alternative}, \
-            add `--severity extract/left-out=warning`."
-        );
-        let severity = options.severities.get(&code::EXTRACT_LEFT_OUT).unwrap_or(Severity::Error);
-        Some(Finding::new(&code::EXTRACT_LEFT_OUT, Location::whole(), message).with_severity(severity).with_fix(fix))
+    /// Whether the tree must not be published, even if the user salvages what is there.
+    pub(super) fn exposes_files(&self, options: &ExtractOptions) -> bool {
+        self.first_merge.is_some() && severity(options) == Severity::Error
     }
+
+    /// Reports the first collision of each kind.
+    pub(super) fn findings(&self, options: &ExtractOptions) -> impl Iterator<Item = Finding> {
+        let replacement = self.first_replacement.as_ref().map(|path| {
+            let problem = format!("gives {} the path of another member", escaped_short(path));
+            finding(options, &problem, "keep only the last of such members")
+        });
+        let merge = self.first_merge.as_ref().map(|Merge { earlier, later, later_path }| {
+            let problem = format!("merges {} ({later}) with another directory ({earlier})", escaped_short(later_path));
+            finding(options, &problem, "merge them anyway")
+                .with_why("A directory has one mode and one owner, so files could become accessible to other users.")
+        });
+        replacement.into_iter().chain(merge)
+    }
+}
+
+fn severity(options: &ExtractOptions) -> Severity {
+    options.severities.get(&code::EXTRACT_LEFT_OUT).unwrap_or(Severity::Error)
+}
+
+/// `alternative` is what happens if the user accepts the `problem`.
+fn finding(options: &ExtractOptions, problem: &str, alternative: &str) -> Finding {
+    let message = format!("--strip-components {} {problem}", options.strip_components);
+    let severity = severity(options);
+    let advice = "Strip fewer components, or select one of the directories.";
+    let fix = if severity == Severity::Error {
+        format!("{advice} To {alternative}, add `--severity extract/left-out=warning`.")
+    } else {
+        advice.to_owned()
+    };
+    Finding::new(&code::EXTRACT_LEFT_OUT, Location::whole(), message).with_severity(severity).with_fix(fix)
 }

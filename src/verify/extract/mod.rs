@@ -502,11 +502,8 @@ impl<'a> ExtractionJob<'a> {
         let outcome = &mut extraction.outcome;
         let mut errors = findings::refusals(&unpacked, self.policy);
         errors.extend(placement.errors());
-        let (collisions, accepted): (Vec<_>, _) = placement
-            .collisions
-            .finding(self.options)
-            .into_iter()
-            .partition(|finding| finding.severity == Severity::Error);
+        let (collisions, accepted): (Vec<_>, _) =
+            placement.collisions.findings(self.options).partition(|finding| finding.severity == Severity::Error);
         errors.extend(collisions);
         findings::add_all(outcome, accepted);
         if counts.entries == 0 && errors.is_empty() {
@@ -520,7 +517,8 @@ impl<'a> ExtractionJob<'a> {
         let mut fatal_differences = differences(&unpacked);
         fatal_differences.retain(|finding| finding.severity == Severity::Error);
         let is_complete = errors.is_empty() && fatal_differences.is_empty();
-        let is_acceptable = is_complete || (self.policy != Policy::AllOrNothing && counts.entries > 0);
+        let is_worth_salvaging = counts.entries > 0 && !placement.collisions.exposes_files(self.options);
+        let is_acceptable = is_complete || (self.policy != Policy::AllOrNothing && is_worth_salvaging);
         findings::add_all(outcome, errors);
         if !is_acceptable {
             findings::add_all(outcome, fatal_differences);

@@ -100,6 +100,24 @@ fn stripping_merges_only_directories_that_admit_the_same_users() {
 }
 
 #[test]
+fn stripping_keeps_an_access_control_list_that_denies_a_user_even_when_salvaging() {
+    let site = Site::new();
+    site.shell(
+        "mkdir -p live/keys test/keys; echo key > live/keys/key.pem
+         denial=$'user::rwx\nuser:7:---\ngroup::r-x\nmask::r-x\nother::r-x'
+         tar -cf archive --format pax --mode 755 --pax-option \"SCHILY.acl.access:=$denial\" --no-recursion live/keys
+         tar -rf archive --format pax --mode 755 live/keys/key.pem test/keys",
+    );
+
+    for option in ["", "--salvage"] {
+        site.extract(&format!("archive --strip-components 1 --to target {option}")).assert(1, &["extract/left-out"]);
+        assert!(!site.has("target"), "{option}");
+    }
+    site.shell("$veritar extract archive --strip-components 1 --to target --severity extract/left-out=warning");
+    assert_eq!(site.files("target"), ["keys/key.pem"]);
+}
+
+#[test]
 fn a_path_that_matches_nothing_is_an_error_with_suggestions() {
     let site = Site::new();
     site.write("archive", pack(&[('f', "app/settings.yml", ""), ('f', "other", "")]));
