@@ -7,7 +7,7 @@
 
 use veritar_core::{OtherTimes, Timestamp, to_u64};
 
-use super::number::{Number, NumberError, parse};
+use super::number::{Number, NumberError, has_leftovers, parse};
 
 /// Size of a block. Every header, payload and end-of-archive marker starts at a multiple of it.
 pub const BLOCK_BYTES: usize = 512;
@@ -124,6 +124,20 @@ impl<'a> RawHeader<'a> {
             (b"ustar\0", b"tar\0") => Dialect::Star,
             (b"ustar\0", _) => Dialect::Ustar,
             _ => Dialect::V7,
+        }
+    }
+
+    /// Whether the magic begins like that of ustar, but the header differs from both POSIX and GNU. It then has another
+    /// version, or leftovers after a number.
+    pub(super) fn is_irregular_ustar(self) -> bool {
+        let (mode, uid, gid) = (self.field::<100, 8>(), self.field::<108, 8>(), self.field::<116, 8>());
+        let (size, mtime) = (self.field::<124, 12>(), self.field::<136, 12>());
+        let (major, minor) = (self.field::<329, 8>(), self.field::<337, 8>());
+        let numbers: [&[u8]; 7] = [mode, uid, gid, size, mtime, major, minor];
+        match self.field::<257, 8>() {
+            b"ustar  \0" => false,
+            b"ustar\x0000" => numbers.into_iter().any(has_leftovers),
+            magic => magic.starts_with(b"ustar"),
         }
     }
 

@@ -122,10 +122,11 @@ pub(super) fn payload_layout(
     Ok(PayloadLayout { kind, size: real_size.unwrap_or(stored_size), stored_size, real_size, alternate })
 }
 
-/// Whether a hard link can have a payload, which only the pax format allows. bsdtar overwrites the target with it.
+/// Whether a hard link can have a payload, with which bsdtar overwrites the target. Only the pax format allows one, but
+/// bsdtar also expects it after an irregular ustar header.
 fn may_link_have_payload(header: RawHeader<'_>, extensions: &Extensions) -> bool {
     let is_in_pax_format = extensions.is_pax_archive && header.dialect() != Dialect::V7;
-    is_in_pax_format || extensions.local.size.is_some()
+    is_in_pax_format || extensions.local.size.is_some() || header.is_irregular_ustar()
 }
 
 /// Parses the size field. An invalid field is read as 0 if a pax header overrides it, and is an error otherwise.

@@ -51,6 +51,14 @@ pub(super) fn parse(field: &[u8]) -> Result<Number, NumberError> {
     }
 }
 
+/// Whether a field is text, and has more than spaces and NULs after its digits.
+pub(super) fn has_leftovers(field: &[u8]) -> bool {
+    let is_text = !matches!(field.first(), Some(0 | 0x80 | 0xFF));
+    let mut after_digits =
+        field.iter().skip_while(|byte| **byte == b' ').skip_while(|byte| matches!(byte, b'0'..=b'7'));
+    is_text && after_digits.any(|byte| !matches!(byte, 0 | b' '))
+}
+
 /// The fast path, for a field of 8 or 12 bytes that consists of octal digits and one or two terminators. Each header
 /// has six such fields, so eight bytes are checked and converted at a time.
 fn parse_common(field: &[u8]) -> Option<Number> {

@@ -80,9 +80,23 @@ fn a_hard_link_with_a_size_fails_where_bsdtar_overwrites_its_target() {
     pax_header.resize(1024, 0);
 
     let shell = Shell::new("head -c 512 /dev/zero | tr '\\0' x > original");
-    for (start, exit) in [(Vec::new(), 0), (pax_header, 1)] {
-        let link = ustar("b", EntryType::Link, 512);
-        shell.write("a.tar", &[start, file("a"), link, file("c"), vec![0; 1024]].concat());
+    let (mode, size, magic) = (100, 124, 257);
+    // What comes first, the bytes that replace a part of the link's header, and the exit code.
+    let cases: [(&[u8], usize, &[u8], i32); 7] = [
+        (&[], magic, b"ustar\x0000", 0),
+        (&pax_header, magic, b"ustar\x0000", 1),
+        (&[], magic, b"ustar  \0", 0),
+        (&[], magic, b"ustar\0\0\0", 1),
+        (&[], size, b"    1000 \0\0\0", 0),
+        (&[], size, b"1000\0", 1),
+        (&[], mode, b"644\0", 1),
+    ];
+    for (start, offset, bytes, exit) in cases {
+        let mut link = Header::new_ustar();
+        link.as_mut_bytes().copy_from_slice(&ustar("b", EntryType::Link, 512));
+        link.as_mut_bytes()[offset..][..bytes.len()].copy_from_slice(bytes);
+        link.set_cksum();
+        shell.write("a.tar", &[start, &file("a"), link.as_bytes(), &file("c"), &[0; 1024]].concat());
         assert_eq!(shell.run("rm -f a b c; bsdtar -xf a.tar 2> log || true; cmp a original").0, exit);
         assert!(shell.fails("veritar verify --verbose --allow-unknown a.tar", exit, &[]).contains("link-with-size"));
     }
