@@ -14,7 +14,6 @@ const OCCUPANT_BYTES: usize = 80;
 
 /// The permissions of the group and of others, and the sticky bit.
 const SHARING_BITS: u32 = 0o1077;
-const GROUP_BITS: u32 = 0o070;
 const READABLE_BY_ALL: u32 = 0o055;
 const WRITABLE_BY_ALL: u32 = 0o002;
 
@@ -38,8 +37,10 @@ impl Access {
     /// Only root restores owners. They count for every user, so that a trial has the result of the real restore.
     fn admits_same_users(self, other: Self) -> bool {
         let has_same_mode = self.mode & SHARING_BITS == other.mode & SHARING_BITS;
-        let has_same_owners = self.uid == other.uid && (self.gid == other.gid || self.mode & GROUP_BITS == 0);
-        let are_public = self.is_public() && other.is_public();
+        // A mode such as 0705, or an access control list, can shut out the group and admit all others.
+        let has_same_group = self.gid == other.gid;
+        let has_same_owners = self.uid == other.uid && (has_same_group || self.mode & SHARING_BITS == 0);
+        let are_public = self.is_public() && other.is_public() && (has_same_group || self.acl_digest.is_none());
         self.acl_digest == other.acl_digest && (are_public || (has_same_mode && has_same_owners))
     }
 }
@@ -118,7 +119,7 @@ impl Collisions {
         let merge = self.first_merge.as_ref().map(|Merge { earlier, later, later_path }| {
             let problem = format!("merges {} ({later}) with another directory ({earlier})", escaped_short(later_path));
             finding(options, &problem, "merge them anyway")
-                .with_why("A directory has one mode and one owner, so files could become accessible to other users.")
+                .with_why("They differ in mode, owner or access control list, so other users could reach their files.")
         });
         replacement.into_iter().chain(merge)
     }

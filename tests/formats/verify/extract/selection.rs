@@ -77,6 +77,7 @@ fn stripping_merges_only_directories_that_admit_the_same_users() {
         ("--mode 700 --owner :1001", "--mode 700 --owner :1002", false),
         ("--mode 700 --group :1001", "--mode 700 --group :1002", true),
         ("--mode 750 --group :1001", "--mode 750 --group :1002", false),
+        ("--mode 705 --group :1001", "--mode 705 --group :1002", false),
         ("--mode 755", "--mode 700", false),
         ("--mode 755", "--mode 777", false),
     ];
@@ -115,6 +116,21 @@ fn stripping_keeps_an_access_control_list_that_denies_a_user_even_when_salvaging
     }
     site.shell("$veritar extract archive --strip-components 1 --to target --severity extract/left-out=warning");
     assert_eq!(site.files("target"), ["keys/key.pem"]);
+}
+
+#[test]
+fn stripping_does_not_change_the_group_that_an_access_control_list_denies() {
+    let site = Site::new();
+    site.shell(
+        "mkdir -p live/keys test/keys
+         denial=$'user::rwx\nuser:7:r-x\ngroup::---\nmask::r-x\nother::r-x'
+         options=(--format pax --mode 755 --pax-option \"SCHILY.acl.access:=$denial\")
+         tar -cf archive \"${options[@]}\" --group :1001 live/keys
+         tar -rf archive \"${options[@]}\" --group :1002 test/keys",
+    );
+
+    site.extract("archive --strip-components 1 --to target").assert(1, &["extract/left-out"]);
+    assert!(!site.has("target"));
 }
 
 #[test]
