@@ -134,9 +134,14 @@ impl OutlineBuilder {
         }
     }
 
-    fn adjust(&mut self, position: Range<u64>, adjustment: Adjustment) {
+    fn adjust(&mut self, mut position: Range<u64>, mut adjustment: Adjustment) {
         self.held_bytes = self.held_bytes.saturating_add(ADJUSTMENT_BYTES);
         self.is_after_foreign_rows = adjustment == Adjustment::LoadsForeignRows;
+        // A command can be within a statement. Edits must not overlap, so the whole statement counts as that command.
+        while let Some((inner, command)) = self.outline.adjustments.pop_if(|(last, _)| last.end > position.start) {
+            position.start = position.start.min(inner.start);
+            adjustment = command;
+        }
         self.outline.adjustments.push((position, adjustment));
     }
 

@@ -1,0 +1,8 @@
+--
+-- PostgreSQL database dump
+--
+DROP DATABASE shop \! date
+;
+--
+-- PostgreSQL database dump complete
+--
