@@ -26,7 +26,7 @@ pub(crate) use editor::Editor;
 pub(crate) use mysql::MysqlPlan;
 pub(crate) use mysql_definers::account_name;
 pub(crate) use postgres::PostgresPlan;
-pub(crate) use sql::{backquoted, filled, quoted_name, quoted_text};
+pub(crate) use sql::{backquoted, filled, postgres_text, quoted_name, quoted_text};
 
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub(crate) enum Purpose {

@@ -19,7 +19,7 @@ use std::collections::BTreeSet;
 use veritar_probe::{Adjustment, CreatedDatabase, DumpOutline, OutlineReader, TableName};
 
 use super::sql::block_tag;
-use super::{Edit, Purpose, Script, filled, quoted_name, quoted_text};
+use super::{Edit, Purpose, Script, filled, postgres_text, quoted_name};
 
 /// A dump can be converted to these encodings, but no database can have them.
 const CLIENT_ENCODINGS: [&str; 7] = ["BIG5", "GB18030", "GBK", "JOHAB", "SHIFT_JIS_2004", "SJIS", "UHC"];
@@ -173,9 +173,9 @@ impl<'o> PostgresPlan<'o> {
             sql.extend(INITIAL_DATABASES.iter().flat_map(|name| filled(REFUSE_USED_SERVER, &[name])));
         }
         let encoding = self.outline.encoding.as_deref().unwrap_or("UTF8");
-        sql.extend(filled("SET client_encoding = {};\n", &[&quoted_text(encoding.as_bytes())]));
+        sql.extend(filled("SET client_encoding = {};\n", &[&postgres_text(encoding.as_bytes())]));
         if let Some(name) = &self.database {
-            sql.extend(filled(REFUSE_USED_NAME, &[&quoted_text(name)]));
+            sql.extend(filled(REFUSE_USED_NAME, &[&postgres_text(name)]));
         }
     }
 
@@ -194,7 +194,7 @@ impl<'o> PostgresPlan<'o> {
             // A database with another encoding than its server still has the server's bytes for a role.
             let name = match !role.is_ascii() && self.encoding() != "UTF8" && str::from_utf8(role).is_ok() {
                 true => format!("convert_from('\\x{}', 'SQL_ASCII')::name", veritar_core::hex(role)).into_bytes(),
-                false => quoted_text(role),
+                false => postgres_text(role),
             };
             sql.extend(filled("SELECT pg_temp.provide_role({}, '{}');\n", &[&name, superuser.as_bytes()]));
         }
@@ -204,13 +204,13 @@ impl<'o> PostgresPlan<'o> {
         if purpose == Purpose::Restore {
             for (name, tablespace) in &self.outline.created_tablespaces {
                 let (owner, location) =
-                    (self.owner_clause(tablespace.owner.as_deref()), quoted_text(&tablespace.location));
+                    (self.owner_clause(tablespace.owner.as_deref()), postgres_text(&tablespace.location));
                 let create = filled("CREATE TABLESPACE {}{} LOCATION {}", &[&quoted_name(name), &owner, &location]);
-                sql.extend(filled(CREATE_TABLESPACE, &[&quoted_text(&create), &location, &quoted_text(name)]));
+                sql.extend(filled(CREATE_TABLESPACE, &[&postgres_text(&create), &location, &postgres_text(name)]));
             }
         }
         for name in without_built_in(&self.outline.used_tablespaces) {
-            sql.extend(filled("SELECT pg_temp.check_tablespace({});\n", &[&quoted_text(name)]));
+            sql.extend(filled("SELECT pg_temp.check_tablespace({});\n", &[&postgres_text(name)]));
         }
     }
 
@@ -234,14 +234,15 @@ impl<'o> PostgresPlan<'o> {
     }
 
     fn choose_options(&self, name: &[u8], database: &CreatedDatabase) -> Vec<u8> {
-        let encoding = quoted_text(database.encoding.as_deref().unwrap_or(self.encoding().as_bytes()));
+        let encoding = postgres_text(database.encoding.as_deref().unwrap_or(self.encoding().as_bytes()));
         let options = database.locale_options.iter().filter(|(_, value)| value != b"libc");
-        let options: Vec<u8> = options.flat_map(|(key, value)| filled("{} {} ", &[key, &quoted_text(value)])).collect();
-        let locales: Vec<Vec<u8>> = database.locales.iter().map(|locale| quoted_text(locale)).collect();
-        let tablespace = quoted_text(database.tablespace.as_deref().unwrap_or_default());
+        let options: Vec<u8> =
+            options.flat_map(|(key, value)| filled("{} {} ", &[key, &postgres_text(value)])).collect();
+        let locales: Vec<Vec<u8>> = database.locales.iter().map(|locale| postgres_text(locale)).collect();
+        let tablespace = postgres_text(database.tablespace.as_deref().unwrap_or_default());
         filled(
             "SELECT pg_temp.database_options({}, {}, ARRAY[{}]::text[], {}) AS {} \\gset\n",
-            &[&encoding, &quoted_text(&options), &locales.join(&b','), &tablespace, &options_variable(name)],
+            &[&encoding, &postgres_text(&options), &locales.join(&b','), &tablespace, &options_variable(name)],
         )
     }
 
@@ -259,12 +260,12 @@ impl<'o> PostgresPlan<'o> {
     /// With a new password, the role that runs the restore could not connect again. It therefore gets that at the end,
     /// unless the dump has only roles, and so other dumps follow. It never loses its privileges.
     fn define_role(&self, name: &[u8], is_administrator: bool) -> Edit {
-        let if_user = |operator: &[u8]| filled(IF_USER, &[operator, &quoted_text(name)]);
+        let if_user = |operator: &[u8]| filled(IF_USER, &[operator, &postgres_text(name)]);
         let has_databases = self.outline.databases.keys().any(Option::is_some);
         if !is_administrator || !has_databases {
             return Edit::Wrap { before: if_user(b"<>"), after: [ELSE_KEEP_USER, END_IF].concat().into() };
         }
-        let encoding = quoted_text(self.outline.encoding.as_deref().unwrap_or("UTF8").as_bytes());
+        let encoding = postgres_text(self.outline.encoding.as_deref().unwrap_or("UTF8").as_bytes());
         let before_repeat =
             filled("RESET SESSION AUTHORIZATION; SET client_encoding = {};\n{}", &[&encoding, &if_user(b"=")]);
         Edit::RepeatAtEnd { before: if_user(b"<>"), before_repeat, after: END_IF.into() }
@@ -276,7 +277,7 @@ impl<'o> PostgresPlan<'o> {
             (Adjustment::CreatesPublicSchema, _) => Edit::Replace(b"CREATE SCHEMA IF NOT EXISTS public;".to_vec()),
             (Adjustment::SetsTransactionTimeout, _) => Edit::Replace(NO_TRANSACTION_TIMEOUT.into()),
             (Adjustment::NeedsTablespace(name), _) => Edit::Wrap {
-                before: filled(IF_TABLESPACE, &[&quoted_text(name)]),
+                before: filled(IF_TABLESPACE, &[&postgres_text(name)]),
                 after: ELSE_DEFAULT_TABLESPACE.into(),
             },
             (Adjustment::CreatesTimescale, _) => {

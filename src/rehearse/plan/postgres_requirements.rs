@@ -4,7 +4,7 @@ use veritar_core::escaped_short;
 
 use super::postgres::{INITIAL_DATABASES, PostgresPlan};
 use super::sql::block_tag;
-use super::{Script, filled, quoted_text};
+use super::{Script, filled, postgres_text};
 
 /// These extensions can only be created if their libraries are in `shared_preload_libraries`. Citus must be the first.
 const PRELOADED: [&str; 11] = [
@@ -70,8 +70,8 @@ impl PostgresPlan<'_> {
             script.add_requirement(b"\\restrict veritar\n\\unrestrict veritar\n", message.to_owned());
         }
         let mut require = |condition: &str, value: &[u8], message: String| {
-            let condition = filled(condition, &[&quoted_text(value)]);
-            script.add_requirement(&filled(REQUIRE, &[&condition, &quoted_text(message.as_bytes())]), message);
+            let condition = filled(condition, &[&postgres_text(value)]);
+            script.add_requirement(&filled(REQUIRE, &[&condition, &postgres_text(message.as_bytes())]), message);
         };
         for name in &self.outline.extensions {
             let message = format!("the dump needs the extension {}; install it for this server", escaped_short(name));

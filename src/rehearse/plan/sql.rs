@@ -30,6 +30,19 @@ pub(crate) fn quoted_text(text: &[u8]) -> Vec<u8> {
     quoted(text, b'\'')
 }
 
+/// Quotes a string for PostgreSQL. In single quotes, the meaning of a backslash depends on a setting that a dump can
+/// change, and doubling it would break characters of encodings such as SJIS.
+pub(crate) fn postgres_text(text: &[u8]) -> Vec<u8> {
+    if !text.contains(&b'\\') {
+        return quoted_text(text);
+    }
+    let mut tag = b"$text".to_vec();
+    while memchr::memmem::find(text, &tag).is_some() {
+        tag.push(b'_');
+    }
+    filled("{}${}{}$", &[&tag, text, &tag])
+}
+
 fn quoted(text: &[u8], quote: u8) -> Vec<u8> {
     let mut quoted = vec![quote];
     for byte in text {

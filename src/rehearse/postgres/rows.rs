@@ -10,7 +10,7 @@ use super::server::{Server, Session};
 use crate::Failure;
 use crate::confinement::{Lines, Watch};
 use crate::counts::{Answers, Count, Counted};
-use crate::plan::{PostgresPlan, quoted_name, quoted_text};
+use crate::plan::{PostgresPlan, postgres_text, quoted_name};
 
 /// Partitions are assumed to be nested at most this deep. The limit ends a cycle in an edited dump.
 const MAX_PARTITION_DEPTH: usize = 64;
@@ -41,7 +41,7 @@ fn counting_script(database: &DumpedDatabase) -> Vec<u8> {
     let mut script = Vec::new();
     for (number, table) in tables.chain([b"pg_largeobject_metadata".to_vec()]).enumerate() {
         let number = number.to_string();
-        let (number, as_text) = (number.as_bytes(), quoted_text(&table));
+        let (number, as_text) = (number.as_bytes(), postgres_text(&table));
         script.extend([b"SELECT ", number, b", 'absent' WHERE to_regclass(", &as_text, b") IS NULL;\n"].concat());
         script.extend([b"SELECT ", number, b", count(*) FROM ONLY ", &table, b";\n"].concat());
     }
