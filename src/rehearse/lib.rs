@@ -428,6 +428,15 @@ fn too_many_objects() -> Failure {
     Failure::Finding(&code::REHEARSE_UNSUPPORTED, message.to_owned())
 }
 
+/// Returns the failure for a command of the client that the script cannot separate from the text around it.
+fn entangled_command(offset: u64, problem: &str) -> Failure {
+    let message = format!(
+        "the command of the client at byte {offset} of the SQL {problem}, so the dump cannot be restored safely; \
+         remove the command from a copy of the dump, or load the dump into a new server yourself"
+    );
+    Failure::Finding(&code::REHEARSE_UNSUPPORTED, message)
+}
+
 /// Joins the first `items` for a message, and says how many more there are.
 fn listed(items: &[String]) -> String {
     const MAX_ITEMS: usize = 10;

@@ -13,7 +13,9 @@ use veritar_verify::{Archive, ArchiveReader, Digests, ReadOptions};
 
 use super::confinement::Watch;
 use super::extract::ExtractError;
-use super::{Failure, RehearsalContext, VerifiedArchive, check_unchanged, input_output, too_many_objects};
+use super::{
+    Failure, RehearsalContext, VerifiedArchive, check_unchanged, entangled_command, input_output, too_many_objects,
+};
 
 /// A file that may be compressed or encrypted.
 pub(super) enum Source<'a> {
@@ -92,6 +94,9 @@ impl Source<'_> {
             &mut Observer(|bytes: &[u8]| reader.update(bytes)),
         )?;
         let outline = reader.finish();
+        if let Some(offset) = outline.shell_command_in_event() {
+            return Err(entangled_command(offset, "is part of a statement"));
+        }
         if outline.is_too_large { Err(too_many_objects()) } else { Ok(outline) }
     }
 

@@ -158,9 +158,9 @@ impl DumpContents {
             }
             DumpPart::Comment(_) | DumpPart::Tokens(..) | DumpPart::CopiedRows(_) => {}
             DumpPart::Semicolon | DumpPart::EmptyStatement | DumpPart::EndOfRows => {}
-            DumpPart::Command(text) => {
-                self.syntax.add_command(text, offset);
-                self.add_command(text.trim_ascii());
+            DumpPart::Command(command) => {
+                self.syntax.add_command(command, self.restriction.is_some(), offset);
+                self.add_command(command.text.trim_ascii());
             }
             DumpPart::Unfinished(start) if start.ends_with(b"\n") && self.is_commit(start) => {
                 self.add_marker(EndMarker::Commit, offset);

@@ -30,6 +30,7 @@ mod outline;
 mod old_writers;
 mod overwritten;
 mod plain_rows;
+mod psql_command;
 mod script;
 mod shell_commands;
 mod statements;

@@ -7,6 +7,7 @@ use memchr::memmem;
 use veritar_archive::SqlProgram;
 use veritar_core::{code, counted};
 
+use super::psql_command::PsqlCommand;
 use super::statements::{DumpPart, StatementReader};
 use super::tokens::Token;
 use crate::result::ProbeResult;
@@ -71,13 +72,12 @@ fn copies_with_program(tokens: &[Token]) -> bool {
     tokens.first().is_some_and(|first| first.is("copy")) && tokens.windows(3).any(names_program)
 }
 
-/// If a command of `psql`, given without its backslash, runs a program, returns the syntax with which it does so.
-fn shell_syntax(command: &[u8]) -> Option<&'static str> {
-    // Text in quotes, such as the name of a database, is never run.
-    let unquoted = without_quoted_text(command).to_ascii_lowercase();
+/// If a command of `psql` runs a program, returns the syntax with which it does so.
+pub(super) fn shell_syntax(command: &PsqlCommand<'_>) -> Option<&'static str> {
+    let unquoted = command.without_quoted_text().to_ascii_lowercase();
     let mut words = unquoted.split(u8::is_ascii_whitespace).filter(|word| !word.is_empty());
     let name = words.next()?;
-    if name.starts_with(b"!") || memmem::find(&unquoted, b"\\!").is_some() {
+    if command.is_shell() || memmem::find(&unquoted, b"\\!").is_some() {
         Some("`\\!`")
     } else if name == b"copy" {
         let words: Vec<&[u8]> = words.collect();
@@ -89,18 +89,4 @@ fn shell_syntax(command: &[u8]) -> Option<&'static str> {
         let is_piped = PIPING_COMMANDS.contains(&name) && words.any(|word| word.starts_with(b"|"));
         is_piped.then_some("`|` in a command of psql")
     }
-}
-
-fn without_quoted_text(command: &[u8]) -> Vec<u8> {
-    let mut unquoted = Vec::new();
-    let mut open_quote = None;
-    for byte in command {
-        match open_quote {
-            None if matches!(byte, b'\'' | b'"') => open_quote = Some(byte),
-            None => unquoted.push(*byte),
-            Some(quote) if quote == byte => open_quote = None,
-            Some(_) => {}
-        }
-    }
-    unquoted
 }

@@ -18,6 +18,7 @@ use super::definitions::DefinitionLines;
 use super::dialect::{Dialect, find_special};
 use super::dollar_quotes::{DollarQuote, TagResult, is_in_name};
 use super::plain_rows::{SingleRowInsert, skip_further_rows};
+use super::psql_command::{MAX_COMMAND_BYTES, PsqlCommand};
 use super::stream_finder::StreamFinder;
 use super::tokens::{Token, TokenReader};
 use super::values::{Flaw, StatementValues};
@@ -29,15 +30,11 @@ const MAX_START_BYTES: usize = 96;
 /// The length of `REPLACE `, the longest first word that identifies a statement with rows.
 const LONGEST_WORD_BYTES: usize = 8;
 
-/// Bytes of a comment or a command of `psql` that are kept.
-const MAX_LINE_BYTES: usize = 256;
-
 /// A part of a dump.
 pub(super) enum DumpPart<'a> {
     /// A line that starts with `--`, without these characters.
     Comment(&'a [u8]),
-    /// A command of `psql`, without its backslash.
-    Command(&'a [u8]),
+    Command(PsqlCommand<'a>),
     /// The start of a statement.
     Statement(&'a [u8]),
     /// The tokens of a statement for PostgreSQL, and the number of rows after its `VALUES`.
@@ -106,6 +103,7 @@ pub(super) struct StatementReader {
     /// The offset of the first quoted text after a flaw in the rows. A statement can be a gigabyte long, so its own
     /// offset would not locate the flaw.
     flaw_offset: Option<u64>,
+    /// The start of the current comment or command.
     line: Vec<u8>,
     /// Whether comments end with CR LF, which shows that the line ends of the dump were converted.
     has_crlf: bool,
@@ -169,7 +167,7 @@ impl StatementReader {
     pub(super) fn finish(&mut self, report: &mut impl FnMut(DumpPart<'_>, u64)) -> Option<Cutoff> {
         match self.state {
             State::Line { is_command } => {
-                self.report_line(is_command, report);
+                self.end_line(is_command, self.offset, report);
                 None
             }
             State::Code | State::Tag => {
@@ -280,11 +278,6 @@ impl StatementReader {
     }
 
     fn read_code(&mut self, bytes: &[u8], report: &mut impl FnMut(DumpPart<'_>, u64)) -> usize {
-        // `psql` also runs `\!` in the middle of a statement.
-        if self.dialect == Dialect::Postgres && self.recent[1] == b'\\' && bytes.starts_with(b"!") {
-            report(DumpPart::Command(b"!"), self.offset.saturating_sub(1));
-        }
-
         let length = find_special(bytes).unwrap_or(bytes.len());
         let (text, rest) = bytes.split_at_checked(length).unwrap_or((bytes, &[]));
         self.add_to_statement(text, self.offset);
@@ -336,7 +329,7 @@ impl StatementReader {
             }
             // This ends a comment whose content MySQL executes.
             b'/' if last == b'*' && self.dialect == Dialect::Mysql => return self.forget_last(),
-            b'\\' if self.dialect == Dialect::Postgres && self.statement.is_empty() => State::Line { is_command: true },
+            b'\\' if self.dialect == Dialect::Postgres => State::Line { is_command: true },
             b';' => {
                 // These are the last two bytes of `DELIMITER `.
                 let follows_delimiter_word = [before, last] == *b"R ";
@@ -463,18 +456,23 @@ impl StatementReader {
     fn read_line(&mut self, bytes: &[u8], is_command: bool, report: &mut impl FnMut(DumpPart<'_>, u64)) -> usize {
         let end = memchr(b'\n', bytes);
         let text = end.and_then(|end| bytes.get(..end)).unwrap_or(bytes);
-        keep_head(&mut self.line, text, MAX_LINE_BYTES);
+        keep_head(&mut self.line, text, MAX_COMMAND_BYTES);
         let Some(end) = end else { return bytes.len() };
-        self.report_line(is_command, report);
-        self.return_to_code();
+        self.end_line(is_command, self.offset.saturating_add(to_u64(end)), report);
         end.saturating_add(1)
     }
 
-    fn report_line(&mut self, is_command: bool, report: &mut impl FnMut(DumpPart<'_>, u64)) {
-        let part = if is_command { DumpPart::Command(&self.line) } else { DumpPart::Comment(&self.line) };
-        report(part, self.state_offset);
+    /// Reports the comment or the command that ends at the offset `end`.
+    fn end_line(&mut self, is_command: bool, end: u64, report: &mut impl FnMut(DumpPart<'_>, u64)) {
+        let command = PsqlCommand { text: &self.line, end, is_in_statement: !self.statement.is_empty() };
+        let ends_statement = is_command && command.ends_statement();
+        report(if is_command { DumpPart::Command(command) } else { DumpPart::Comment(&self.line) }, self.state_offset);
         self.has_crlf |= self.line.ends_with(b"\r");
         self.line.clear();
+        self.return_to_code();
+        if ends_statement && let Some(state) = self.end_statement(false, report) {
+            self.enter(state, end);
+        }
     }
 
     /// Returns to the code after a comment or a text.

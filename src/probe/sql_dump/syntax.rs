@@ -8,7 +8,9 @@ use veritar_archive::SqlProgram;
 use veritar_core::code::{self, Severity};
 use veritar_core::{escaped, to_u64};
 
+use super::psql_command::PsqlCommand;
 use super::quoted;
+use super::shell_commands::shell_syntax;
 use super::values::Flaw;
 use crate::result::{ContentFault, ProbeResult};
 
@@ -45,11 +47,17 @@ impl SyntaxCheck {
         }
     }
 
-    /// Checks a `psql` command, given without its backslash. The rows of `COPY` contain `\N` for null and end with
-    /// `\.`. Either one appearing as a command shows that the `COPY` statement before the rows is lost.
-    pub(super) fn add_command(&mut self, command: &[u8], offset: u64) {
-        if matches!(command, [b'.' | b'N', ..]) {
+    /// Checks a `psql` command. The rows of `COPY` contain `\N` for null and end with `\.`. Either one appearing as a
+    /// command shows that the `COPY` statement before the rows is lost. `is_restricted` says that `\restrict` applies.
+    pub(super) fn add_command(&mut self, command: &PsqlCommand<'_>, is_restricted: bool, offset: u64) {
+        // A restore leaves out the commands that run a program.
+        let is_refused = is_restricted && !command.changes_restriction() && shell_syntax(command).is_none();
+        if matches!(command.text, [b'.' | b'N', ..]) {
             self.add(offset, || ROWS_OUTSIDE_COPY.to_owned());
+        } else if command.is_stray() {
+            self.add(offset, || "a statement has a backslash outside of quotes".to_owned());
+        } else if is_refused {
+            self.add(offset, || "psql refuses a command between `\\restrict` and `\\unrestrict`".to_owned());
         }
     }
 

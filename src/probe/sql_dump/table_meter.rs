@@ -39,9 +39,9 @@ impl TableMeter {
                     self.overwritten.create_table(table, offset);
                 }
             }
-            DumpPart::Command(text) => {
+            DumpPart::Command(command) => {
                 self.end_table(offset);
-                if text.starts_with(b"c ") || text.starts_with(b"connect ") {
+                if command.text.starts_with(b"c ") || command.text.starts_with(b"connect ") {
                     self.overwritten.change_database(&self.sizes.listed);
                 }
             }

@@ -235,11 +235,11 @@ impl<'o> MysqlPlan<'o> {
         let omitted = self.outline.replication.iter().chain(&self.outline.external_changes).chain(shell_commands);
         let mut edits: Vec<_> = events.chain(omitted.map(|position| (position.clone(), Edit::OMIT))).collect();
         edits.sort_by_key(|(position, _)| position.start);
-        // `\!` can stand inside a statement that is changed too. That is then left out as a whole.
-        edits.dedup_by(|(inner, _), (outer, edit)| {
+        // `\!` can stand inside a statement that is left out too.
+        edits.dedup_by(|(inner, _), (outer, _)| {
             let is_inside = inner.start < outer.end;
             if is_inside {
-                (outer.end, *edit) = (outer.end.max(inner.end), Edit::OMIT);
+                outer.end = outer.end.max(inner.end);
             }
             is_inside
         });

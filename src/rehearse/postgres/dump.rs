@@ -15,7 +15,7 @@ use veritar_probe::{DumpOutline, DumpVersions, OutlineReader};
 use super::installation::Installation;
 use crate::confinement::{Confinement, Input, Tail, Watch};
 use crate::source::{Observer, Source, is_regular_file, open_member};
-use crate::{Failure, RehearsalContext, input_output, not_possible, too_many_objects};
+use crate::{Failure, RehearsalContext, entangled_command, input_output, not_possible, too_many_objects};
 
 /// The file that describes a dump in the directory or tar format.
 pub(crate) const TABLE_OF_CONTENTS: &str = "toc.dat";
@@ -111,6 +111,9 @@ impl Dump<'_> {
         let mut reader = OutlineReader::default();
         self.write_sql(converter, context, &watch, &mut Observer(|bytes: &[u8]| reader.update(bytes)))?;
         let outline = reader.finish();
+        if let Some((offset, problem)) = outline.entangled_command {
+            return Err(entangled_command(offset, problem));
+        }
         if outline.is_too_large { Err(too_many_objects()) } else { Ok(outline) }
     }
 }

@@ -15,6 +15,7 @@
 //!     rehearse::healthy_dumps rehearse::dumps rehearse::containment
 //! ```
 
+mod client_commands;
 mod containment;
 mod dumps;
 mod extract;

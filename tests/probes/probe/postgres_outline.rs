@@ -85,14 +85,3 @@ fn only_drops_before_the_first_object_are_initial() {
         .map(|(position, _)| &dump[position.start as usize..position.end as usize]);
     assert_eq!(omitted.collect::<Vec<_>>(), ["ALTER TABLE ONLY a DROP CONSTRAINT c;", "DROP TABLE a;"]);
 }
-
-#[test]
-fn a_statement_with_a_shell_command_in_it_has_one_adjustment() {
-    let (before, statement) = ("SELECT 1;\n", "DROP DATABASE shop \\! date\n\\! id\n;");
-    let outline = outline(&format!("{before}{statement}\nSELECT 2"));
-
-    let [(position, Adjustment::RunsProgram(_))] = outline.adjustments.as_slice() else {
-        panic!("{:?}", outline.adjustments);
-    };
-    assert_eq!(*position, before.len() as u64..(before.len() + statement.len()) as u64);
-}

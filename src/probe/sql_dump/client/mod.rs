@@ -79,6 +79,16 @@ pub struct ClientOutline {
     pub is_too_large: bool,
 }
 
+impl ClientOutline {
+    /// Returns the offset of the first shell command within a statement that creates an event.
+    pub fn shell_command_in_event(&self) -> Option<u64> {
+        self.shell_commands.iter().map(|command| command.start).find(|start| {
+            let next_event = self.events.partition_point(|event| event.end <= *start);
+            self.events.get(next_event).is_some_and(|event| event.contains(start))
+        })
+    }
+}
+
 /// A table or view that a dump creates.
 #[derive(Debug, Default)]
 pub struct ClientTable {

@@ -69,6 +69,9 @@ pub struct DumpOutline {
     pub changes_logging: bool,
     /// Whether the dump has more objects than an outline can hold, so that the outline is incomplete.
     pub is_too_large: bool,
+    /// The offset of a command of `psql` that cannot be separated from the text around it, and the reason. It could
+    /// hide a statement that needs an adjustment, so the outline ends there. `pg_dump` never writes such a command.
+    pub entangled_command: Option<(u64, &'static str)>,
     /// The hashes of the keywords and names in definitions.
     words: HashSet<u64>,
 }

@@ -2,8 +2,6 @@
 
 use std::ops::Range;
 
-use veritar_core::to_u64;
-
 use super::adjustment::{Adjustment, named};
 use super::roles::used_roles;
 use super::{CreatedDatabase, CreatedTablespace, DumpOutline, DumpedDatabase, DumpedTable, TableName, hash_of};
@@ -80,17 +78,17 @@ struct OutlineBuilder {
 impl OutlineBuilder {
     fn add_part(&mut self, part: &DumpPart<'_>, offset: u64) {
         self.outline.is_too_large |= self.held_bytes > MAX_BYTES;
-        if self.outline.is_too_large {
+        if self.outline.is_too_large || self.outline.entangled_command.is_some() {
             return;
         }
         match part {
             DumpPart::Comment(text) => self.add_comment(text.trim_ascii()),
-            DumpPart::Command(text) => {
+            DumpPart::Command(command) => {
                 self.is_after_foreign_rows = false;
-                let end = offset.saturating_add(to_u64(text.trim_ascii_end().len())).saturating_add(1);
-                match shell_commands::syntax_of(part) {
-                    Some(syntax) => self.adjust(offset..end, Adjustment::RunsProgram(syntax)),
-                    None => self.add_command(text.trim_ascii(), offset..end),
+                match (command.entanglement(), shell_commands::syntax_of(part)) {
+                    (Some(problem), _) => self.outline.entangled_command = Some((offset, problem)),
+                    (None, Some(syntax)) => self.adjust(offset..command.end, Adjustment::RunsProgram(syntax)),
+                    (None, None) => self.add_command(command.text.trim_ascii(), offset..command.end),
                 }
             }
             DumpPart::Semicolon => self.statement_end = offset.saturating_add(1),
@@ -134,14 +132,9 @@ impl OutlineBuilder {
         }
     }
 
-    fn adjust(&mut self, mut position: Range<u64>, mut adjustment: Adjustment) {
+    fn adjust(&mut self, position: Range<u64>, adjustment: Adjustment) {
         self.held_bytes = self.held_bytes.saturating_add(ADJUSTMENT_BYTES);
         self.is_after_foreign_rows = adjustment == Adjustment::LoadsForeignRows;
-        // A command can be within a statement. Edits must not overlap, so the whole statement counts as that command.
-        while let Some((inner, command)) = self.outline.adjustments.pop_if(|(last, _)| last.end > position.start) {
-            position.start = position.start.min(inner.start);
-            adjustment = command;
-        }
         self.outline.adjustments.push((position, adjustment));
     }
 
