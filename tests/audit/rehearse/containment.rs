@@ -93,7 +93,7 @@ impl Outside {
         for attempt in self.attempts() {
             let script = format!("if {attempt} 2>/dev/null; then echo done; else echo blocked; fi");
             statements.push_str(&format!(
-                "\\set table `{script}`\nSELECT format('INSERT INTO %I VALUES (1)', :'table') \\gexec\n;\n\
+                "\\set table `{script}`\nINSERT INTO :table VALUES (1);\n\
                  DO $do$ BEGIN TRUNCATE answer; COPY answer FROM PROGRAM '{script}';\n\
                  EXECUTE format('INSERT INTO %I VALUES (1)', (SELECT a FROM answer)); END $do$;\n"
             ));
