@@ -3,6 +3,8 @@
 use support::databases::{POSTGRES, has_postgres};
 use support::shell::Shell;
 
+use super::can_restore_dumps;
+
 /// Defines `dump`, which writes a dump with the lines of the file `added` before its only table.
 const DUMP: &str = r#"
     dump() {
@@ -14,7 +16,7 @@ const DUMP: &str = r#"
 
 #[test]
 fn a_command_that_could_hide_a_statement_is_refused() {
-    if !has_postgres() {
+    if !has_postgres() || !can_restore_dumps() {
         return;
     }
     let shell = Shell::new("");
